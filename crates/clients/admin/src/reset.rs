@@ -86,3 +86,26 @@ pub async fn move_group(
         first.host.trim_start_matches('/')
     )))
 }
+
+/// Moves all groups to the start of partitions that were recreated empty. They would otherwise skip the new records below
+/// their old offsets. Returns the result for each group that has such offsets.
+///
+/// # Errors
+/// Returns the cluster's error if the groups can't be listed.
+pub async fn rewind_groups(
+    client: &Client,
+    recreated: &[TopicPartition],
+) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
+    let mut results = Vec::new();
+    for group in client.groups().await?.into_iter().filter(|group| group.kind != "share") {
+        let rewind = async {
+            let mut offsets = client.committed(&group.id).await?;
+            offsets.retain(|partition, offset| std::mem::take(offset) > 0 && recreated.contains(partition));
+            if offsets.is_empty() { Ok(None) } else { move_group(client, &group.id, &offsets).await.map(Some) }
+        };
+        if let Some(result) = rewind.await.transpose() {
+            results.push((group.id, result));
+        }
+    }
+    Ok(results)
+}

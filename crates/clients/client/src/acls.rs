@@ -8,6 +8,9 @@ use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 use crate::{Client, ClientError};
 
+/// The longest name of a queue: that of a Redis key with 4,096 bytes in percent-encoding.
+const MAX_NAME_BYTES: usize = 1 + 3 * 4096;
+
 /// Kafka's wire code for ANY in a filter.
 const ANY: i8 = 1;
 
@@ -52,6 +55,7 @@ impl Client {
 
     /// Adds ACLs. An ACL that already exists is unchanged.
     pub async fn add_acls(&self, acls: &[Acl]) -> Result<(), ClientError> {
+        acls.iter().try_for_each(check_name)?;
         let creations = acls.iter().map(|acl| {
             AclCreation::default()
                 .with_resource_type(acl.resource.code())
@@ -91,4 +95,21 @@ fn pattern(filter: &AclFilter) -> i8 {
         PatternFilter::Match => MATCH,
         PatternFilter::Only(pattern) => pattern.code(),
     }
+}
+
+/// Rejects an ACL that would have no effect, although a broker accepts it.
+fn check_name(Acl { resource, name, pattern, .. }: &Acl) -> Result<(), ClientError> {
+    if *resource != ResourceType::Topic || name.starts_with('/') || (name == "*" && *pattern == Pattern::Literal) {
+        return Ok(()); // a path is how to name a queue that has such characters
+    }
+    let problem = if name.contains('*') {
+        "only a * at its end is a wildcard"
+    } else if name.contains(char::is_control) || name.trim() != name {
+        "it has a control character, or begins or ends with a space"
+    } else if name.len() > MAX_NAME_BYTES {
+        "it is too long"
+    } else {
+        return Ok(());
+    };
+    Err(ClientError::Invalid(format!("{name:?} is no name of a topic or a queue: {problem}")))
 }

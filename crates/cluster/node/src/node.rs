@@ -68,6 +68,8 @@ pub struct Node {
     pub(crate) clients: OnceLock<AnswerCall>,
     /// True if the cluster has removed this broker while it runs.
     pub(crate) is_removed: AtomicBool,
+    /// See [`Node::cut_off_at`].
+    pub(crate) cut_off_at: model::Mutex<tokio::time::Instant>,
     /// The free space that records may use.
     pub disk_space: Arc<DiskSpace>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.

@@ -140,6 +140,7 @@ impl Node {
             bucket,
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
+            cut_off_at: model::Mutex::new(tokio::time::Instant::now()),
             disk_space: Arc::new(disk_space),
             controller_conflict: Stop::default(),
             stop: Stop::default(),

@@ -26,6 +26,16 @@ impl Name {
         Some(Name { vhost: vhost.replace("%2F", "/").replace("%25", "%").into(), name: name.into() })
     }
 
+    /// Returns a third name in ACLs: the one that clients use, which need not be a topic's. Only the virtual host `/` has it.
+    pub fn bare(&self) -> Option<&str> {
+        Some(&*self.name).filter(|name| &*self.vhost == "/" && Name::from_path(name).is_none())
+    }
+
+    /// Returns true if a topic name ends like a [suffixed](Self::suffixed_topic_name) one.
+    pub fn has_suffix(topic: &str) -> bool {
+        topic.rsplit_once('-').is_some_and(|(_, end)| end.len() + 1 == SUFFIX_LENGTH)
+    }
+
     /// Returns the name of the topic for a queue with this name. In the virtual host `/` that is the name itself, if
     /// Kafka allows it and it does not begin with `_`, as the broker's own topics do.
     pub fn topic_name(&self) -> TopicName {

@@ -140,6 +140,7 @@ fn the_records_of_share_groups_are_kafkas() {
     assert_eq!(decode_share_key(&golden["share-state-key"]), Ok(Some((ShareRecord::Snapshot, key))));
     let batch = |first, last, delivery, deliveries| StateBatch { first, last, delivery, deliveries };
     let state = ShareState {
+        log_epoch: None,
         snapshot_epoch: 4,
         state_epoch: 2,
         leader_epoch: 9,

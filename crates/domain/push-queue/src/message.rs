@@ -70,6 +70,11 @@ impl Message {
         self.0.first_chunk().map_or(0, |bytes| i64::from_le_bytes(*bytes))
     }
 
+    /// Returns a copy with another timestamp.
+    pub(crate) fn with_timestamp(&self, timestamp_ms: i64) -> Self {
+        Message([&timestamp_ms.to_le_bytes(), &self.0[TIMESTAMP_BYTES..]].concat().into())
+    }
+
     /// Returns the body.
     pub fn body(&self) -> &[u8] {
         self.fields().next().unwrap_or_default()

@@ -48,6 +48,11 @@ pub struct Options {
     pub deduplication: Option<Deduplication>,
 }
 
+impl Options {
+    /// The `empty_timeout_ms` of a queue whose deletion is decided, so that it can't be made permanent any more.
+    pub const DELETING: Option<i64> = Some(-1);
+}
+
 /// A publish with the [id](crate::DEDUPLICATION_HEADER) of a recent one is confirmed, but not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deduplication {

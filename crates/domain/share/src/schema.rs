@@ -26,6 +26,9 @@ const BLOCK: i16 = 1001;
 const VERSION: i16 = 0;
 const TAG_COMPLETE: u32 = 0;
 
+/// Tidelog's own tag, far from Kafka's.
+const TAG_LOG_EPOCH: u32 = 1000;
+
 /// The value of `deliveryCompleteCount` if the writer does not know it.
 const UNKNOWN: i32 = -1;
 
@@ -164,9 +167,13 @@ fn write_batches(writer: &mut Writer, state: &ShareState) {
         writer.i16(batch.deliveries);
         writer.tagged(Vec::new());
     }
-    let mut complete = Writer::part();
-    complete.i32(state.complete);
-    writer.tagged(if state.complete == UNKNOWN { Vec::new() } else { vec![(TAG_COMPLETE, complete)] });
+    let field = |(tag, number): (u32, Option<i32>)| {
+        let mut field = Writer::part();
+        field.i32(number?);
+        Some((tag, field))
+    };
+    let complete = Some(state.complete).filter(|complete| *complete != UNKNOWN);
+    writer.tagged([(TAG_COMPLETE, complete), (TAG_LOG_EPOCH, state.log_epoch)].into_iter().filter_map(field).collect());
 }
 
 fn read_batches(mut reader: Reader<'_>, mut state: ShareState) -> Result<ShareState, RecordError> {
@@ -178,8 +185,10 @@ fn read_batches(mut reader: Reader<'_>, mut state: ShareState) -> Result<ShareSt
     }
     state.complete = UNKNOWN;
     reader.tagged(|tag, bytes| {
-        if tag == TAG_COMPLETE {
-            state.complete = Reader::new(VALUE, bytes).i32()?;
+        match tag {
+            TAG_COMPLETE => state.complete = Reader::new(VALUE, bytes).i32()?,
+            TAG_LOG_EPOCH => state.log_epoch = Some(Reader::new(VALUE, bytes).i32()?),
+            _ => {}
         }
         Ok(())
     })?;

@@ -48,6 +48,25 @@ pub struct ShareState {
     pub complete: i32,
     /// The records in flight, without gaps.
     pub batches: Vec<StateBatch>,
+    /// The leader epoch of the log's last record when the state was written, or -1 for an empty log. Records of later epochs
+    /// are unknown to the state, even if they reuse lost offsets. Administrators and earlier versions don't write it.
+    pub log_epoch: Option<i32>,
+}
+
+impl ShareState {
+    /// Returns true if the coordinator has stored this state. One of an earlier version drops `log_epoch`.
+    pub fn is_stored_as(&self, stored: &ShareState) -> bool {
+        self == stored || *self == ShareState { log_epoch: self.log_epoch, ..stored.clone() }
+    }
+
+    /// Forgets the offsets from `end` on, whose records were lost. Returns false if the state has none of them.
+    pub fn truncate(&mut self, end: i64) -> bool {
+        let known_end = self.batches.last().map_or(self.start_offset, |batch| batch.last + 1);
+        self.start_offset = self.start_offset.min(end);
+        self.batches.retain(|batch| batch.first < end);
+        self.batches.iter_mut().for_each(|batch| batch.last = batch.last.min(end - 1));
+        known_end > end
+    }
 }
 
 /// A range of consecutive records in the same state.

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use amqp_routing::Name;
 use controller::ClusterImage;
 use model::ErrorCode;
 use security::{ANONYMOUS, CLUSTER, Operation, Requester, ResourceType, Verdict};
@@ -58,7 +59,7 @@ fn is_revoked(access_key: Option<&str>, image: &ClusterImage) -> bool {
     access_key.is_some_and(|id| image.token(id).is_none())
 }
 
-/// What a client may do, according to one cluster image. A check allocates nothing. On a listener with logins, a client may
+/// What a client may do, according to one cluster image. On a listener with logins, a client may
 /// do nothing until it has authenticated, or after its access key is revoked, even without ACLs.
 #[derive(Clone, Copy)]
 pub struct Permissions<'a> {
@@ -75,12 +76,36 @@ impl Permissions<'_> {
             return false;
         }
         let Some(authorizer) = &self.access.authorizer else { return true };
-        authorizer.super_users.iter().any(|user| user == self.requester.principal)
-            || match self.image.acls().decide(&self.requester, operation, resource, name) {
-                Verdict::Allowed => true,
-                Verdict::Denied => false,
-                Verdict::NoRules => authorizer.allows_without_rules,
-            }
+        if self.access.is_super_user(self.requester.principal) {
+            return true;
+        }
+        let decide = |name| self.image.acls().decide(&self.requester, operation, resource, name);
+        let queue = if resource == ResourceType::Topic { self.queue_of(name) } else { None };
+        if queue.is_some_and(|queue| self.is_denied(operation, name) || self.denies_queue(operation, queue)) {
+            return false;
+        }
+        match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
+            (Verdict::Allowed, _) | (_, Verdict::Allowed) => true,
+            (Verdict::NoRules, Verdict::NoRules) => authorizer.allows_without_rules,
+            _ => false,
+        }
+    }
+
+    /// Returns the queue that has its messages in a topic, if the ACLs for its other names could matter.
+    fn queue_of(&self, topic: &str) -> Option<&Name> {
+        if !self.image.acls().has_denials() && !Name::has_suffix(topic) {
+            return None;
+        }
+        Some(&self.image.topology().queue_of_topic(self.image.topic(topic)?.id)?.name)
+    }
+
+    /// Returns true if a deny ACL matches an operation on a queue or an exchange, by its bare name or by its path.
+    pub fn denies_queue(&self, operation: Operation, name: &Name) -> bool {
+        let is_denied = |alias: &str| self.is_denied(operation, alias);
+        self.image.acls().has_denials()
+            && self.access.has_acls()
+            && !self.access.is_super_user(self.requester.principal)
+            && (name.bare().is_some_and(is_denied) || is_denied(&name.path()))
     }
 
     /// Returns true if the ACLs for a topic name that an earlier version used still keep the client out: by a deny, or because

@@ -82,6 +82,11 @@ impl AccessControl {
         self.authorizer.is_some()
     }
 
+    /// Returns true if the broker has ACLs, or a listener with logins.
+    pub fn checks_clients(&self) -> bool {
+        self.has_acls() || self.listeners.iter().any(|listener| listener.has_login)
+    }
+
     /// Returns true if ACLs don't apply to a principal.
     pub fn is_super_user(&self, principal: &str) -> bool {
         self.authorizer.as_ref().is_some_and(|authorizer| authorizer.super_users.iter().any(|user| user == principal))

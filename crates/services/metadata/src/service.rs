@@ -29,15 +29,29 @@ impl MetadataService {
 
     /// Makes a change, and waits for the other brokers, because the client's next request may go to any of them.
     pub(crate) async fn change_everywhere<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
-        let spread = async {
+        self.change_and_spread(change, self.spread_image()).await
+    }
+
+    /// Makes a change that may take a permission away. It also waits for a frozen broker, until that one is sure to notice
+    /// its pause.
+    pub(crate) async fn change_permissions<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
+        self.change_and_spread(change, self.spread_to_present()).await
+    }
+
+    async fn change_and_spread<T>(
+        &self,
+        change: impl Future<Output = T>,
+        spread: impl Future<Output = ()>,
+    ) -> Confirmed<T> {
+        let both = async {
             let before = self.image().version();
             let result = change.await;
             if self.image().version() != before {
-                self.spread_image().await;
+                spread.await;
             }
             result
         };
-        self.backups.confirmed(spread).await
+        self.backups.confirmed(both).await
     }
 }
 

@@ -17,6 +17,7 @@
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
 //! | `topics` | the topics of queues, and the queues that use a topic |
+//! | `lost_offsets` | the progress after an accepted loss of records |
 //! | `retention` | the records that queues still need |
 //! | `group_offsets` | commits and deletes the offsets of consumer groups |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
@@ -27,6 +28,7 @@ mod deleted_topics;
 mod group_lock;
 mod group_offsets;
 mod lanes;
+mod lost_offsets;
 mod push;
 mod retention;
 mod service;

@@ -7,6 +7,9 @@ use crate::options::Overflow;
 use crate::progress::Fingerprint;
 use crate::protocol::{Event, Position, QueueError};
 
+/// An older timestamp is replaced, because a TTL counts from it, and the gateway's clock may be behind.
+const MAX_TRANSIT_MS: i64 = 1000;
+
 /// Messages to append to the log together.
 #[derive(Debug, Default)]
 pub struct Batch {
@@ -67,6 +70,9 @@ impl Queue {
             batch.origins.push((origin, count));
             batch.messages.push(first);
             batch.messages.extend(rest);
+        }
+        for late in batch.messages.iter_mut().filter(|message| message.timestamp_ms() < now_ms - MAX_TRANSIT_MS) {
+            *late = late.with_timestamp(now_ms);
         }
         if let Some(ttl_ms) = self.options.policy_ttl_ms {
             batch.messages.iter_mut().for_each(|message| *message = message.with_number(POLICY_TTL_HEADER, ttl_ms));

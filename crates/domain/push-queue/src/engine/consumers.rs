@@ -98,6 +98,18 @@ impl Consumers {
         }
     }
 
+    /// Returns a place at the end of the line, for a poll.
+    pub(super) fn take_turn(&mut self) -> u64 {
+        self.turns += 1;
+        self.turns
+    }
+
+    /// Returns true if a consumer comes before a poll, which has the default priority.
+    pub(super) fn is_before(&self, key: Key, poll_turn: u64) -> bool {
+        let (consumer, turn) = &self.all[&key];
+        consumer.is_exclusive || (Reverse(consumer.priority), *turn) < (Reverse(0), poll_turn)
+    }
+
     /// Returns the number of messages that could be delivered immediately.
     pub(super) fn spare_messages(&self, only_oldest: bool) -> u64 {
         if only_oldest {

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use model::BrokerId;
 
+use super::consumers::Key;
 use super::index::Cache;
 use super::ready::Entry;
 use super::{DeadLetter, DeadReason, Queue};
@@ -35,6 +36,7 @@ impl Queue {
         if self.must_be_deleted {
             return None;
         }
+        self.reopen();
         if self.is_closed() {
             self.must_be_deleted = self.saving.is_complete();
             return None;
@@ -81,8 +83,14 @@ impl Queue {
         times.into_iter().flatten().min().filter(|_| !self.is_recovering())
     }
 
-    /// Processes messages until the next one has to wait for a consumer, or there is none.
+    /// Processes messages until the next one has to wait for a consumer, belongs to a poll, or there is none.
     pub(super) fn dispatch(&mut self, now_ms: i64) -> Result<(), Pause> {
+        self.dispatch_before(self.next_poll_turn(), now_ms)
+    }
+
+    /// The same, for a poll with this turn.
+    pub(super) fn dispatch_before(&mut self, poll_turn: Option<u64>, now_ms: i64) -> Result<(), Pause> {
+        let poll_turn = poll_turn.filter(|_| !self.options.has_single_active_consumer);
         if self.waits_for_unreadable() {
             return Ok(());
         }
@@ -97,8 +105,13 @@ impl Queue {
             }
             let is_expired = entry.expires_ms <= now_ms;
             let consumer = self.consumers.next(self.options.has_single_active_consumer);
-            if let Some(key @ (gateway, consumer)) = consumer.filter(|_| !is_expired || entry.offset >= self.fresh_from)
-            {
+            let takes_it = |key: &Key| {
+                if is_expired {
+                    return entry.offset >= self.fresh_from;
+                }
+                poll_turn.is_none_or(|turn| self.consumers.is_before(*key, turn))
+            };
+            if let Some(key @ (gateway, consumer)) = consumer.filter(takes_it) {
                 let delivery = self.hold(entry, gateway)?;
                 self.consumers.count_delivery(key, &delivery.message);
                 self.events.push((gateway, self.sessions[&gateway].number, Event::Deliver { consumer, delivery }));
@@ -106,7 +119,7 @@ impl Queue {
             }
             let overflows = self.options.overflow == Overflow::DiscardNext
                 && self.exceeds_limits(self.length(), self.ready.body_bytes());
-            if !is_expired && !overflows {
+            if !is_expired && (!overflows || consumer.is_some()) {
                 return Ok(());
             }
             self.discard_ready(entry, if is_expired { DeadReason::Expired } else { DeadReason::Overflow })?;

@@ -1,9 +1,11 @@
 //! Decides when an unused queue is deleted.
 //!
 //! The deletion of an *empty* queue must lose no message, but it takes effect in the controller, and may arrive there late. So
-//! the owner first closes the queue in its stored progress. No later owner then accepts a message.
+//! the owner first closes the queue in its stored progress. No later owner then accepts a message, unless the queue has lost its
+//! timeout meanwhile. Other writers of the log remove the timeout before they write.
 
 use super::Queue;
+use crate::options::Options;
 
 impl Queue {
     /// Counts the time in which a queue has messages as use. Call it before they are delivered.
@@ -17,7 +19,11 @@ impl Queue {
     pub(super) fn expire(&mut self, now_ms: i64) {
         let is_due = |until_ms: Option<i64>| until_ms.is_some_and(|until_ms| until_ms <= now_ms);
         let is_abandoned = self.options.is_auto_delete && self.had_consumer && self.consumers.is_empty();
-        self.must_be_deleted |= is_abandoned || is_due(self.idle_until_ms());
+        if !self.must_be_deleted && (is_abandoned || is_due(self.idle_until_ms())) {
+            self.must_be_deleted = true;
+            let stats = self.stats();
+            self.drops.deleted += if self.is_stored { stats.ready + stats.delayed } else { 0 };
+        }
         if is_due(self.empty_until_ms()) {
             self.progress.closed = Some(self.id);
             self.saving.note_change();
@@ -25,8 +31,16 @@ impl Queue {
         }
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.progress.closed == Some(self.id)
+    /// Returns true if the queue accepts no messages, because it was empty and unused for too long.
+    pub fn is_closed(&self) -> bool {
+        self.progress.closed == Some(self.id) || self.options.empty_timeout_ms == Options::DELETING
+    }
+
+    /// Opens a closed queue again that has become permanent.
+    pub(super) fn reopen(&mut self) {
+        if self.options.empty_timeout_ms.is_none() && self.progress.closed.take().is_some() {
+            self.saving.note_change();
+        }
     }
 
     pub(super) fn next_expiry_ms(&self) -> Option<i64> {

@@ -37,6 +37,11 @@ impl Queue {
         self.progress.leases.running().map(describe)
     }
 
+    /// Stops counting a lease as an attempt, because its reply may be lost. It keeps running, in case a client has it.
+    pub fn note_unseen(&mut self, receipt: Receipt) {
+        self.progress.leases.note_unseen(receipt.offset, receipt.number);
+    }
+
     /// Returns the time at which the next hidden message becomes ready.
     pub(super) fn next_wake_ms(&self) -> Option<i64> {
         let lease_ends_ms = self.progress.leases.running().next().map(|(until_ms, _)| until_ms);

@@ -172,7 +172,7 @@ pub struct Stored {
 pub struct Drops {
     /// The discarded messages.
     pub discarded: BTreeMap<DeadReason, u64>,
-    /// The messages that were deleted from the log.
+    /// The messages that were deleted from the log, or with a durable queue that has expired or lost its last consumer.
     pub deleted: u64,
 }
 

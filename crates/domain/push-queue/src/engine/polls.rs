@@ -39,6 +39,8 @@ pub(super) struct Polls {
 struct Poll {
     origin: Origin,
     request: LeaseRequest,
+    /// Its place in the line of the consumers.
+    turn: u64,
     leased: Vec<Leased>,
     bytes: usize,
 }
@@ -68,7 +70,7 @@ impl Polls {
 impl Queue {
     /// Takes a request. No poll may be [taking messages](Polls::is_taking).
     pub(super) fn add_poll(&mut self, origin: Origin, request: LeaseRequest, now_ms: i64) {
-        let poll = Poll { origin, request, leased: Vec::new(), bytes: 0 };
+        let poll = Poll { origin, request, turn: self.consumers.take_turn(), leased: Vec::new(), bytes: 0 };
         let earlier = self.progress.leases.of_attempt(request.attempt);
         if earlier.first().is_some_and(|(_, lease)| now_ms - lease.begun_ms < ATTEMPT_MS) {
             // It takes only the messages that it has already.
@@ -98,7 +100,7 @@ impl Queue {
         }
     }
 
-    /// Serves the consumers, and then the polls.
+    /// Serves the consumers and the polls in turn.
     pub(super) fn serve(&mut self, now_ms: i64) -> Result<(), Pause> {
         if !self.polls.is_empty() {
             self.last_use_ms = now_ms;
@@ -187,7 +189,7 @@ impl Queue {
             if follower.is_some_and(|entry| entry.expires_ms > now_ms && has_attempts(self, &entry)) {
                 return Ok(follower);
             }
-            self.dispatch(now_ms)?;
+            self.dispatch_before(Some(0), now_ms)?;
             match self.ready.peek() {
                 Some(entry) if !has_attempts(self, &entry) => {
                     self.discard_ready(entry, DeadReason::ReleasedTooOften)?
@@ -197,6 +199,11 @@ impl Queue {
             self.polls.dead_letters_until_ms = now_ms + DEAD_LETTER_WAIT_MS;
         }
         Ok(None)
+    }
+
+    /// Returns the turn of the next poll, if it could take a message.
+    pub(super) fn next_poll_turn(&self) -> Option<u64> {
+        self.polls.waiting.values().next().map(|poll| poll.turn).filter(|_| !self.has_max_leases())
     }
 
     fn has_max_leases(&self) -> bool {

@@ -87,11 +87,11 @@ enum OperationKind {
 }
 
 impl Operation {
-    /// Returns the attempt of a poll. A client that repeats an attempt has not seen its messages either.
-    fn unanswered_attempt(&self) -> Option<u64> {
+    /// Returns the token of a poll. Leases under an attempt that the client has named stay, since it can ask for them again.
+    fn unanswered_poll(&self) -> Option<u64> {
         match self.kind {
-            OperationKind::Request(Request::Lease(LeaseRequest { attempt, .. }) | Request::Withdraw(attempt), _) => {
-                Some(attempt)
+            OperationKind::Request(Request::Lease(LeaseRequest { token, .. }) | Request::Withdraw(token), _) => {
+                Some(token)
             }
             _ => None,
         }
@@ -245,7 +245,7 @@ impl Link {
         let consumers = self.consumers.values().map(|(consumer, _)| consumer.clone()).collect();
         let unsaved = self.unsaved.iter().flat_map(|settlement| &settlement.offsets);
         let held = self.held.keys().chain(unsaved).copied().collect();
-        let polls = self.operations.values().filter_map(Operation::unanswered_attempt).collect();
+        let polls = self.operations.values().filter_map(Operation::unanswered_poll).collect();
         let mut commands = vec![Command::Attach { consumers, held, polls }];
         commands.extend(self.unsaved.iter().cloned().map(Settlement::into_command));
         let now_ms = gateway.transport.steady_ms();

@@ -38,11 +38,25 @@ pub(crate) struct Leases {
     by_attempt: BTreeSet<(u64, i64)>,
     /// A bitmap of the offsets, which counts a range quickly. Each word has its first offset as its key.
     words: BTreeMap<i64, u64>,
+    /// The offset and the number of each lease that is no attempt. They are not stored.
+    unseen: BTreeSet<(i64, u32)>,
 }
 
 impl Leases {
     pub(crate) fn get(&self, offset: i64) -> Option<Lease> {
         self.table.get(&offset).copied()
+    }
+
+    /// Returns the number of a message's leases that count as attempts.
+    pub(super) fn count(&self, offset: i64) -> u32 {
+        let Some(Lease { number, .. }) = self.get(offset) else { return 0 };
+        number - self.unseen.range((offset, 0)..=(offset, number)).count() as u32
+    }
+
+    pub(crate) fn note_unseen(&mut self, offset: i64, number: u32) {
+        if self.get(offset).is_some_and(|lease| (1..=lease.number).contains(&number)) {
+            self.unseen.insert((offset, number));
+        }
     }
 
     /// Begins or replaces the lease of a message. It runs until it is [stopped](Self::stop).
@@ -67,6 +81,7 @@ impl Leases {
             self.stop(offset);
             self.remove_from_attempt(offset);
             self.table.remove(offset);
+            self.forget_unseen(offset, 0);
         }
     }
 
@@ -74,9 +89,14 @@ impl Leases {
     fn set(&mut self, offset: i64, lease: Lease) {
         self.remove_from_attempt(offset);
         self.table.insert(offset, lease);
+        self.forget_unseen(offset, lease.number); // the number of an undone lease is used again
         if let Some(attempt) = lease.attempt {
             self.by_attempt.insert((attempt, offset));
         }
+    }
+
+    fn forget_unseen(&mut self, offset: i64, after: u32) {
+        self.unseen.extract_if((offset, after.saturating_add(1))..=(offset, u32::MAX), |_| true).for_each(drop);
     }
 
     fn remove_from_attempt(&mut self, offset: i64) {

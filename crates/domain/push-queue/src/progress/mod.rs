@@ -61,6 +61,8 @@ pub struct Progress {
     returns: BTreeMap<i64, u32>,
     /// The blocks that differ from the last snapshot.
     changed: BTreeSet<i64>,
+    /// The keys of the numbers that are stored. A number that is 0 has no block.
+    stored_numbers: BTreeSet<i64>,
     pub(crate) leases: Leases,
     pub(crate) recent: RecentIds,
     /// The latest due time of a published message, or 0. Until then, a new owner looks for delayed messages.
@@ -118,6 +120,7 @@ impl Progress {
                 _ => return None,
             }
         }
+        progress.stored_numbers.extend(blocks.iter().map(|(key, _)| *key).filter(|key| *key >= RECENT_END));
         progress.forget_changes();
         Some(progress)
     }
@@ -207,10 +210,18 @@ impl Progress {
         }
     }
 
+    /// Forgets the offsets from `end` on, whose messages were lost. Returns true if any of them was finished or delivered.
+    pub fn truncate(&mut self, end: i64) -> bool {
+        let was_known = end < self.end;
+        self.rewind(end);
+        self.recent.truncate(end);
+        self.replay.log_end = self.replay.log_end.min(end);
+        was_known
+    }
+
     /// Returns the number of a message's releases. A lease counts as one from its start.
     pub(crate) fn releases(&self, offset: i64) -> u32 {
-        let leases = self.leases.get(offset).map_or(0, |lease| lease.number);
-        self.releases.get(&offset).copied().unwrap_or(0).saturating_add(leases)
+        self.releases.get(&offset).copied().unwrap_or(0).saturating_add(self.leases.count(offset))
     }
 
     /// Counts a release of an unfinished message, and returns the total.
@@ -253,7 +264,10 @@ impl Progress {
             (REPLAY_TIME, self.replay.at_ms),
         ] {
             if number > 0 {
+                self.stored_numbers.insert(key);
                 blocks.push((key, Some(Bytes::copy_from_slice(&number.to_be_bytes()))));
+            } else if self.stored_numbers.remove(&key) {
+                blocks.push((key, None));
             }
         }
         let (start, end) = (self.next_unfinished(0), self.end);

@@ -50,6 +50,15 @@ impl RecentIds {
         self.table.insert(offset, recent);
     }
 
+    /// Forgets the ids of lost messages, so that their senders can repeat them.
+    pub(super) fn truncate(&mut self, end: i64) {
+        self.end = self.end.min(end);
+        while let Some((&offset, recent)) = self.table.range(end..).next() {
+            self.offsets.remove(&recent.fingerprint);
+            self.table.remove(offset);
+        }
+    }
+
     pub(crate) fn next_expiry_ms(&self) -> Option<i64> {
         self.table.values().next().map(|recent| recent.until_ms)
     }

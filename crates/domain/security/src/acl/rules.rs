@@ -34,6 +34,7 @@ pub enum Verdict {
 pub struct Rules {
     names: Arc<[Names; ResourceType::ALL.len()]>,
     count: usize,
+    denials: usize,
 }
 
 impl Rules {
@@ -47,12 +48,18 @@ impl Rules {
         self.count == 0
     }
 
+    /// Returns true if any ACL denies something.
+    pub fn has_denials(&self) -> bool {
+        self.denials > 0
+    }
+
     /// Adds an ACL. Returns false if it already exists.
     pub fn insert(&mut self, acl: &Acl) -> bool {
         let names = &mut Arc::make_mut(&mut self.names)[index_of(acl.resource)];
         let grants = names.by_pattern_mut(acl.pattern).entry(acl.name.as_str().into()).or_default();
         let is_new = Arc::make_mut(grants).insert(grant(acl));
         self.count += usize::from(is_new);
+        self.denials += usize::from(is_new && acl.permission == Permission::Deny);
         is_new
     }
 
@@ -65,6 +72,7 @@ impl Rules {
             names.remove(acl.name.as_str());
         }
         self.count -= usize::from(was_there);
+        self.denials -= usize::from(was_there && acl.permission == Permission::Deny);
         was_there
     }
 

@@ -100,6 +100,17 @@ impl DeferredRecords {
         (before - self.len()) as i64
     }
 
+    /// Forgets the records from `end` on.
+    pub(super) fn remove_from(&mut self, end: i64) {
+        while let Some((&waiting, _)) = self.waiting.range(end..).next() {
+            self.end_wait(waiting);
+        }
+        for offset in self.due.range(end, i64::MAX).map(|(offset, _)| offset).collect::<Vec<i64>>() {
+            self.due.remove(offset);
+            self.store_only(offset, None);
+        }
+    }
+
     /// Makes waiting records due and available once their time has come, up to a total of `most` due records. With
     /// `by_key`, a record can't be delivered while an earlier record with the same key is waiting. Such a blocked
     /// record does not count towards `most`, and keeps waiting until the earlier record is due.

@@ -212,6 +212,14 @@ impl InFlight {
         flight
     }
 
+    /// Forgets the deferred records from `end` on, which were lost. The window must end before them.
+    pub fn forget_lost(&mut self, end: i64) {
+        self.later.remove_from(end);
+        if self.overflow.is_some_and(|overflow| overflow.next >= end) {
+            self.set_overflow(None);
+        }
+    }
+
     /// Returns the start offset.
     pub fn start(&self) -> i64 {
         self.runs.start()

@@ -75,7 +75,7 @@ impl InFlight {
         }
     }
 
-    fn set_overflow(&mut self, overflow: Option<Overflow>) {
+    pub(super) fn set_overflow(&mut self, overflow: Option<Overflow>) {
         self.overflow = overflow;
         self.later.store_only(OVERFLOW_OFFSET, overflow.map(Overflow::stored));
     }

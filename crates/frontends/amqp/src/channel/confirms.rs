@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use push_queue::QueueError;
+use queues::Routed;
 
 use super::{Channel, Shared};
 use crate::codec::{MethodId, Response};
@@ -26,6 +27,8 @@ struct Unconfirmed {
     missing_copies: usize,
     extra_copies: usize,
     bytes: usize,
+    /// True if a deleted queue counts as an error.
+    has_list: bool,
     error: Option<QueueError>,
 }
 
@@ -55,7 +58,8 @@ impl Confirms {
         let Some(message) = position.and_then(|position| self.unreported.get_mut(position as usize)) else { return };
         message.missing_copies -= 1;
         match result {
-            Ok(()) | Err(QueueError::Deleted) => {}
+            Ok(()) => {}
+            Err(QueueError::Deleted) if !message.has_list => {}
             Err(QueueError::Full) if message.error.is_some() => {}
             Err(error) => message.error = Some(error),
         }
@@ -78,12 +82,19 @@ impl Channel {
     }
 
     /// Adds a message, and returns the ticket for its copies.
-    pub(super) fn await_confirm(&mut self, shared: &mut Shared, copies: usize, bytes: usize) -> u64 {
+    pub(super) fn await_confirm(&mut self, shared: &mut Shared, routed: &Routed, bytes: usize) -> u64 {
+        let (copies, has_list) = (routed.copies(), routed.has_list());
         let (confirms, bytes) = (&mut self.confirms, bytes + (copies + 1) * OVERHEAD_BYTES);
         let extra_copies = copies.saturating_sub(1);
         shared.unconfirmed_bytes += bytes;
         shared.extra_copies += extra_copies;
-        confirms.unreported.push_back(Unconfirmed { missing_copies: copies, extra_copies, bytes, error: None });
+        confirms.unreported.push_back(Unconfirmed {
+            missing_copies: copies,
+            extra_copies,
+            bytes,
+            has_list,
+            error: None,
+        });
         u64::from(self.number) << NUMBER_BITS | (confirms.reported + confirms.unreported.len() as u64 - 1)
     }
 

@@ -47,7 +47,7 @@ impl Channel {
                 shared.queues().drop_unroutable(&exchange);
             }
         }
-        let ticket = self.await_confirm(shared, routed.copies(), routed.size_bytes().max(publish.size_bytes()));
+        let ticket = self.await_confirm(shared, &routed, routed.size_bytes().max(publish.size_bytes()));
         shared.queues().send(routed, ticket);
         Ok(())
     }

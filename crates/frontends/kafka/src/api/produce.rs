@@ -79,6 +79,10 @@ async fn start(
     arrived: Instant,
 ) -> PendingResponse {
     let partitions = &context.broker.partitions;
+    // The topic of a list has only partition 0.
+    let topics: Vec<_> =
+        parts.iter().filter(|part| part.data.index == 0).map(|part| topic_ref(context.version, &part.topic)).collect();
+    partitions.keep_lists(context.client(), &topics).await;
     let turn = partitions.begin_write(context.client(), body_bytes).await;
     // As in Kafka, the request's timeout limits only the wait for other replicas, so it does not count with `acks=1`.
     let deadline = if request.acks == -1 { Deadline::new(request.timeout_ms) } else { Deadline::without_timeout() };
@@ -163,12 +167,7 @@ fn admit_all(context: &Context, turn: &WriteTurn, request: &ProduceRequest, part
     rejected_batches.next_request();
     for (position, Part { topic, data, result }) in parts.iter_mut().enumerate() {
         let admit = || {
-            let name = if context.version >= BY_ID_SINCE {
-                TopicRef::Id(TopicId(topic.topic_id))
-            } else {
-                TopicRef::Name(&topic.name)
-            };
-            let partition = Writable::find(context.client(), &image, name, data.index)?;
+            let partition = Writable::find(context.client(), &image, topic_ref(context.version, topic), data.index)?;
             let batch = only_batch(context.version, data.records.as_ref())?;
             if !matches!(request.acks, -1..=1) {
                 return Err(ErrorCode::InvalidRequiredAcks.into());
@@ -192,6 +191,10 @@ fn admit_all(context: &Context, turn: &WriteTurn, request: &ProduceRequest, part
         }
     }
     batches
+}
+
+fn topic_ref(version: i16, topic: &TopicProduceData) -> TopicRef<'_> {
+    if version >= BY_ID_SINCE { TopicRef::Id(TopicId(topic.topic_id)) } else { TopicRef::Name(&topic.name) }
 }
 
 /// Returns the one batch that a client sent for a partition, if the request's version allows its codec.

@@ -24,6 +24,7 @@ pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<Started
             return Ok(StartedRequest { response: ready(response), may_overlap: false });
         }
     };
+    peer.kafka.broker.queues.refresh_permissions().await;
     let context = Context {
         broker: peer.kafka.broker.clone(),
         peer: peer.clone(),

@@ -138,6 +138,9 @@ impl Exchange<'_> {
         let body = match result {
             Ok((result, Context { queues, .. })) => {
                 let body = if is_json { json::encode(result) } else { xml::encode(service, &action, &result, &id) };
+                if queues.is_stopping() {
+                    response = response.header("connection", "close");
+                }
                 queues.report_buffers(Buffers { output_bytes: body.len(), ..Buffers::default() });
                 Bytes::from_owner(Counted { body, _client: queues })
             }

@@ -124,6 +124,22 @@ impl Partitions {
         WriteTurn { delay, throttle_time_ms: client.charge(QuotaKind::Produced, request_bytes as f64) }
     }
 
+    /// Makes the lists permanent that a client is about to write to. An idle one could otherwise be deleted with its records.
+    pub async fn keep_lists(&self, client: Client<'_>, topics: &[TopicRef<'_>]) {
+        let image = self.image();
+        for topic in topics {
+            if let Ok(found) = topic.find(&image, |_| true)
+                && let Some(list) = image.topology().queue_of_topic(found.id)
+                && list.options.empty_timeout_ms.is_some()
+                && client.permissions(&image).may(Operation::Write, ResourceType::Topic, found.name.as_str())
+                && self.backups.check_fence().is_ok()
+                && Box::pin(self.controller.keep_queue(list.id)).await.is_err()
+            {
+                return; // `admit` rejects the batches
+            }
+        }
+    }
+
     /// Checks a batch, and returns the first error.
     pub fn admit(&self, _: &WriteTurn, to: Writable<'_>, write: Write<'_>) -> Result<Admitted, Rejected> {
         let Writable { client, image, topic, index } = to;
@@ -131,6 +147,10 @@ impl Partitions {
         let replica = self.led(image, topic, index)?;
         if topic.mirror.is_some() && replica.partition.mirror().is_some() {
             return Err(ErrorCode::NotLeaderOrFollower.into()); // the shard is about to apply the promotion
+        }
+        if image.topology().queue_of_topic(topic.id).is_some_and(|it| it.options.empty_timeout_ms.is_some()) {
+            let reason = format!("{} is a list that may be deleted when it is empty; try again", topic.name);
+            return Err(Rejected::because(ErrorCode::LeaderNotAvailable, reason));
         }
         let settings = self.topics.settings(topic);
         let min_in_sync = if write.needs_in_sync_replicas { settings.config.min_insync_replicas } else { 1 };

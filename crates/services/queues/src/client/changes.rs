@@ -124,6 +124,7 @@ impl QueueClient {
                 Some(topic) => {
                     self.check_existing(&queue.name, topic)?;
                     queue.storage = Storage::Topic { id: topic.id, is_owned: false };
+                    queue.options.empty_timeout_ms = None; // the topic has other writers
                     None
                 }
                 None => Some(self.topic_spec(name)),

@@ -9,6 +9,7 @@ use super::QueueClient;
 use super::error::ClientError;
 use super::quotas::Traffic;
 use super::receive::Readable;
+use crate::push::Unavailable;
 
 /// The size after which a poll takes no further message.
 const MAX_POLL_BYTES: usize = 10 << 20;
@@ -33,12 +34,15 @@ struct Unanswered<'a> {
 }
 
 impl QueueClient {
-    /// Leases the next messages, and returns when that is durable. It can be cancelled.
+    /// Leases the next messages, and returns when that may be confirmed to the client. It can be cancelled. A stop of the
+    /// broker ends its wait without messages.
     pub async fn lease(&self, from: &Readable, poll: Poll<'_>) -> Result<Vec<Leased>, ClientError> {
         self.wait_for_quota(Traffic::Received).await?;
         self.check_readable(from)?;
         self.check_has_leases()?;
         let queue = from.queue();
+        let scope = self.scope_of_queue(queue.id);
+        scope.confirmed(&self.service.backups, async {}).await?; // a lease that can't be confirmed could use up an attempt
         let token = self.service.env.random.number();
         let request = LeaseRequest {
             token,
@@ -49,11 +53,20 @@ impl QueueClient {
             wait_ms: poll.wait_ms,
         };
         let mut unanswered = Unanswered { client: self, queue: queue.id, token: Some(token) };
-        let reply = self.request(queue.id, Request::Lease(request)).await;
+        let mut unavailable = self.service.push.unavailable.subscribe();
+        let reply = tokio::select! {
+            biased;
+            reply = self.request(queue.id, Request::Lease(request)) => reply,
+            Ok(reason) = unavailable.wait_for(Option::is_some), if poll.wait_ms > 0 => return match *reason {
+                Some(Unavailable::Stopping) | None => Ok(Vec::new()),
+                Some(reason) => Err(reason.into()),
+            },
+        };
         let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
         // The permission may have ended during the wait.
         self.check_readable(from)?;
         self.check_room_for(&reply).map_err(|error| ClientError::of_queue(&queue.name, error))?;
+        scope.confirmed(&self.service.backups, async {}).await?;
         unanswered.token = None;
         reply.leased.iter().for_each(|leased| self.charge(Traffic::Received, leased.message.size_bytes()));
         Ok(reply.leased)

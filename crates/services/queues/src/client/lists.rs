@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use amqp_routing::Name;
+use controller::{ClusterImage, TopicImage};
 use model::Verdict;
-use push_queue::{End, Group, Message, Pending, QueueError, Reply, Request, Selected, Selection};
+use node::is_queue;
+use push_queue::{End, Group, Message, Pending, QueueError, QueueId, Reply, Request, Selected, Selection};
 use queue_spec::{Kind, PushSpec, QueueSpec};
 use security::Operation;
 use tokio::time::sleep;
@@ -62,12 +64,36 @@ impl QueueClient {
                     Err(error) => return Err(ClientError::Queue(name.clone(), error)),
                 }
             } else {
-                let rules = PushSpec { is_durable: true, empty_timeout_ms, ..PushSpec::default() };
-                // Boxed, because every push would otherwise be as large.
-                Box::pin(self.create(&QueueSpec::new(name.clone(), Kind::Push(rules)))).await?;
+                self.create_list(name, empty_timeout_ms).await?;
             }
         }
         Err(ClientError::Queue(name.clone(), QueueError::Deleted))
+    }
+
+    /// Makes a list permanent in the background, for a sender that can't create it again.
+    pub(super) fn keep_list(&self, id: QueueId) {
+        let service = self.service.clone();
+        if service.backups.check_fence().is_ok() && service.push.kept_lists.lock().insert(id) {
+            model::spawn(async move {
+                service.controller.keep_queue(id).await.ok(); // the next message tries again
+                service.push.kept_lists.lock().remove(&id);
+            });
+        }
+    }
+
+    /// Returns true if a missing list has a plain topic, and the client may create it. A Kafka producer creates such a topic
+    /// if it writes before the first push, or after an idle list was deleted.
+    pub(super) fn may_adopt(&self, image: &ClusterImage, name: &Name) -> bool {
+        let is_plain = |topic: &TopicImage| !is_queue(topic) && image.topology().queue_of_topic(topic.id).is_none();
+        let may_create = |topic: &TopicImage| self.client().permissions(image).may_create_topic(topic.name.as_str());
+        image.topology().queue(name).is_none()
+            && image.topic(name.topic_name().as_str()).is_some_and(|topic| is_plain(topic) && may_create(topic))
+    }
+
+    async fn create_list(&self, name: &Name, empty_timeout_ms: Option<i64>) -> Result<(), ClientError> {
+        let rules = PushSpec { is_durable: true, empty_timeout_ms, ..PushSpec::default() };
+        // Boxed, because every push and pop would otherwise be as large.
+        Box::pin(self.create(&QueueSpec::new(name.clone(), Kind::Push(rules)))).await
     }
 
     /// Checks that the client may push to a list, as [`push`](Self::push) does.
@@ -78,6 +104,10 @@ impl QueueClient {
     /// Takes up to `count` messages from an end of a list, or returns `None` if it is empty.
     pub async fn pop(&self, name: &Name, from: End, count: u64) -> Result<Option<Popped>, ClientError> {
         self.pause_for_quota(Traffic::Received).await;
+        if self.may_adopt(&self.service.image(), name) {
+            self.check_queue(Operation::Read, name)?;
+            self.create_list(name, None).await?;
+        }
         Ok(self.select(name, Selection::Next { from, count }).await?.filter(|it| !it.messages().is_empty()))
     }
 

@@ -46,7 +46,7 @@ use controller::AMQP_VERSION;
 use error::ClientError;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
 use quotas::Throttles;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use crate::push::Unavailable;
 use crate::push::lease::LeaseEpoch;
@@ -66,6 +66,8 @@ pub struct QueueClient {
     /// These two are `None` for the client of a single request.
     connection: Option<Connection>,
     lease: Option<LeaseEpoch>,
+    /// The share of such a client in [`PushQueues::requests`](crate::push::PushQueues::requests).
+    _request: Option<watch::Receiver<()>>,
     /// The last version of the cluster image in which the client had an ACL for some topic.
     permitted_version: AtomicU64,
     /// True if Alter on the cluster replaces the ACLs for queues and exchanges.
@@ -100,6 +102,7 @@ impl Queues {
         if let Some(reason) = *self.push.unavailable.borrow() {
             return Err(reason.into());
         }
+        self.check_fence()?;
         client.lease = Some(self.refresh_topology().await?);
         client.check_enabled()?;
         Ok((client, notices))
@@ -127,6 +130,7 @@ impl QueueClient {
         let client = QueueClient {
             input: service.push.incoming.join(),
             output: service.push.outgoing.join(),
+            _request: connection.is_none().then(|| service.push.requests.subscribe()),
             service,
             peer,
             client_id,
@@ -154,7 +158,7 @@ impl QueueClient {
 
     /// Returns the timestamp for a new message.
     pub fn now_ms(&self) -> i64 {
-        self.service.shares.now().wall_ms
+        self.service.env.stable_clock.now_ms()
     }
 
     /// Returns all exchanges, queues and bindings. Show the client only those that it [may see](Self::may_see).
@@ -173,6 +177,11 @@ impl QueueClient {
             () = self.service.access.password_expired(&self.peer) => ClientError::LoginExpired,
             () = self.service.access.user_deleted(&self.peer) => ClientError::UserDeleted,
         }
+    }
+
+    /// Returns true if this broker stops.
+    pub fn is_stopping(&self) -> bool {
+        *self.service.push.unavailable.borrow() == Some(Unavailable::Stopping)
     }
 
     /// Deletes the exclusive queues of a connection that ends. Without this call, or if it fails, they are deleted soon

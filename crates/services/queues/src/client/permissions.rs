@@ -10,7 +10,8 @@
 //!
 //! The queue of a share group also needs the ACLs of its group and its topics, as in Kafka.
 //!
-//! An ACL for a [`Name::path`] allows the same, except that sending by the default exchange needs that exchange's path.
+//! An ACL for a [`Name::bare`] or a [`Name::path`] does the same, except that sending by the default exchange needs that
+//! exchange's path. A deny for any of the names wins.
 
 use std::sync::atomic::Ordering;
 
@@ -33,7 +34,8 @@ impl QueueClient {
         let client = self.client();
         client.may_do_everything() || {
             let image = self.service.image();
-            let may = |it: &Operation| self.may(&image, *it, self.acl_name(&image, *it, name).as_str(), || name.path());
+            let may =
+                |it: &Operation| self.may(&image, *it, name, self.acl_name(&image, *it, name).as_str(), || name.path());
             needed_to_see(name).iter().all(may)
         }
     }
@@ -42,7 +44,11 @@ impl QueueClient {
     pub fn authorize_to_see(&self, name: &Name) -> bool {
         let image = self.service.image();
         let require = |it| self.client().require(it, ResourceType::Topic, self.acl_name(&image, it, name).as_str());
-        self.may_see(name) || needed_to_see(name).iter().all(|it| require(*it).is_ok())
+        let may_see = self.may_see(name);
+        if !may_see {
+            needed_to_see(name).iter().try_for_each(|it| require(*it)).ok();
+        }
+        may_see
     }
 
     /// Checks an operation on a queue.
@@ -103,16 +109,26 @@ impl QueueClient {
         // A client that may create a queue declares it again at each start.
         let may_create = matches!(operation, Operation::Create | Operation::Describe)
             && client.permissions(&image).may_create_topic(topic);
-        if may_create || self.may(&image, operation, topic, path) {
+        if may_create || self.may(&image, operation, name, topic, path) {
             return Ok(());
         }
-        self.check_topic(&image, operation, kind, name, topic)
+        Err(self.denial(&image, operation, kind, name, topic))
     }
 
-    fn may(&self, image: &ClusterImage, operation: Operation, topic: &str, path: impl FnOnce() -> String) -> bool {
+    fn may(
+        &self,
+        image: &ClusterImage,
+        operation: Operation,
+        name: &Name,
+        topic: &str,
+        path: impl FnOnce() -> String,
+    ) -> bool {
         let permissions = self.client().permissions(image);
-        permissions.may(operation, ResourceType::Topic, topic)
-            || permissions.may_by_alias(operation, &path(), topic)
+        let by_alias = |alias: &str| permissions.may_by_alias(operation, alias, topic);
+        let is_allowed = permissions.may(operation, ResourceType::Topic, topic)
+            || name.bare().is_some_and(by_alias)
+            || by_alias(&path());
+        (is_allowed && !permissions.denies_queue(operation, name))
             || (self.acts_as_administrator && permissions.may(Operation::Alter, ResourceType::Cluster, CLUSTER))
     }
 
@@ -133,13 +149,24 @@ impl QueueClient {
         name: &Name,
         topic: &str,
     ) -> Result<(), ClientError> {
-        if self.client().permissions(image).authorize(operation, ResourceType::Topic, topic) {
-            return Ok(());
-        }
+        let may = self.client().permissions(image).may(operation, ResourceType::Topic, topic);
+        if may { Ok(()) } else { Err(self.denial(image, operation, kind, name, topic)) }
+    }
+
+    /// Logs a denial, and returns its error.
+    fn denial(
+        &self,
+        image: &ClusterImage,
+        operation: Operation,
+        kind: &'static str,
+        name: &Name,
+        topic: &str,
+    ) -> ClientError {
+        self.client().permissions(image).log_denial(operation, ResourceType::Topic, topic);
         if self.peer.has_revoked_key(image) {
-            return Err(ClientError::KeyRevoked);
+            return ClientError::KeyRevoked;
         }
-        Err(ClientError::Denied { kind, name: name.clone(), user: self.user(), operation, topic: topic.to_owned() })
+        ClientError::Denied { kind, name: name.clone(), user: self.user(), operation, topic: topic.to_owned() }
     }
 
     /// Returns true if the client may read or write at least one topic, which a removed user may not.

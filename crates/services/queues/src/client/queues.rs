@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Change, ChangeError, Definition, Name, QueueDefinition, Storage};
+use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage};
 use controller::Rejection;
 use push_queue::{Options, Order, QueueError, QueueId, Reply, Request};
 use queue_spec::{Kind, QueueSpec};
@@ -84,31 +84,25 @@ impl QueueClient {
 
     /// Returns the queue with this name, whatever its definition, and creates it if there is none.
     pub async fn declare(&self, spec: &QueueSpec) -> Result<Queue, ClientError> {
-        match self.find(&spec.name) {
-            Err(ClientError::NoQueue(_)) => self.create(spec).await.and_then(|()| self.find(&spec.name)),
-            Ok(found) => {
-                let expires = found.definition().is_some_and(|it| it.options.empty_timeout_ms.is_some());
-                if expires && matches!(&spec.kind, Kind::Push(push) if push.empty_timeout_ms.is_none()) {
-                    self.end_empty_timeout(&found.name).await?;
-                }
-                self.confirm_existing(self.scope_of_queue(found.id)).await?;
-                self.find(&spec.name)
-            }
-            Err(error) => Err(error),
+        let is_permanent = matches!(&spec.kind, Kind::Push(push) if push.empty_timeout_ms.is_none());
+        if is_permanent && self.find(&spec.name).is_ok() {
+            self.end_empty_timeout(&spec.name).await?;
         }
+        match self.find(&spec.name) {
+            Err(ClientError::NoQueue(_)) => self.create(spec).await?,
+            found => self.confirm_existing(self.scope_of_queue(found?.id)).await?,
+        }
+        self.find(&spec.name)
     }
 
     /// Keeps a queue from being deleted when it is empty, for a client that expects it to stay.
     async fn end_empty_timeout(&self, name: &Name) -> Result<(), ClientError> {
         let found = self.topology().queue(name).cloned();
-        let Some(old) = found.filter(|it| it.options.empty_timeout_ms.is_some()) else { return Ok(()) };
-        let mut new = QueueDefinition::clone(&old);
-        new.options.empty_timeout_ms = None;
-        let [old, new] = [old, Arc::new(new)].map(Definition::Queue);
-        match Box::pin(self.replace(old, new)).await {
-            Err(ClientError::Invalid(ChangeError::Conflict)) => Ok(()), // another client was faster
-            result => result,
-        }
+        let Some(list) = found.filter(|it| it.options.empty_timeout_ms.is_some()) else { return Ok(()) };
+        self.service.backups.check_fence()?;
+        Box::pin(self.service.controller.keep_queue(list.id)).await?;
+        self.service.spread_to_present().await;
+        Ok(())
     }
 
     pub(super) async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {

@@ -20,17 +20,26 @@ use crate::push::drops::DropReason;
 const MAX_BLOCKED: Duration = Duration::from_secs(3);
 
 /// The copies of a message that the client may send, one for each queue.
-pub struct Routed(Vec<(QueueId, Message)>);
+pub struct Routed {
+    copies: Vec<(QueueId, Message)>,
+    /// The queues among them that are deleted when they are empty.
+    lists: Vec<QueueId>,
+}
 
 impl Routed {
+    /// Returns true if a copy is for a queue that may be deleted just because it is empty. It must then not be confirmed.
+    pub fn has_list(&self) -> bool {
+        !self.lists.is_empty()
+    }
+
     /// Returns the number of copies.
     pub fn copies(&self) -> usize {
-        self.0.len()
+        self.copies.len()
     }
 
     /// Returns the size of one copy, or 0 if there is none.
     pub fn size_bytes(&self) -> usize {
-        self.0.first().map_or(0, |(_, message)| message.size_bytes())
+        self.copies.first().map_or(0, |(_, message)| message.size_bytes())
     }
 }
 
@@ -51,7 +60,8 @@ impl QueueClient {
         }
         let size_bytes = copies.first().map_or_else(|| build(None).size_bytes(), |(_, message)| message.size_bytes());
         self.charge(Traffic::Sent, size_bytes);
-        Ok(Routed(copies))
+        let is_list = |id: &QueueId| topology.queue_by_id(*id).is_some_and(|it| it.options.empty_timeout_ms.is_some());
+        Ok(Routed { lists: copies.iter().map(|(queue, _)| *queue).filter(is_list).collect(), copies })
     }
 
     /// Routes a message to one queue, and charges it.
@@ -85,7 +95,7 @@ impl QueueClient {
             }
         }
         self.charge(Traffic::Sent, message.size_bytes());
-        Ok(Routed(copies.into_iter().collect()))
+        Ok(Routed { copies: copies.into_iter().collect(), lists: Vec::new() }) // a bound list stays
     }
 
     /// Returns the share groups among the queues that the default exchange routes to.
@@ -118,7 +128,8 @@ impl QueueClient {
 
     /// Sends the copies. Each gets a [`Notice::Published`](push_queue::Notice::Published) with `ticket` when it is durable,
     /// or has failed. The caller must limit the messages that wait for their notices.
-    pub fn send(&self, Routed(copies): Routed, ticket: u64) {
+    pub fn send(&self, Routed { copies, lists }: Routed, ticket: u64) {
+        lists.into_iter().for_each(|list| self.keep_list(list));
         for (queue, message) in copies {
             self.service.push.gateway.publish(queue, message.into(), &self.inbox, ticket);
         }
@@ -127,7 +138,7 @@ impl QueueClient {
     /// Sends messages, and returns the result of each one when all copies are durable or have failed. The client must expect
     /// no other notices.
     pub async fn store(&self, notices: &mut Notices, messages: Vec<Routed>) -> Vec<Result<Position, QueueError>> {
-        let queues: Vec<QueueId> = messages.iter().flat_map(|routed| &routed.0).map(|(queue, _)| *queue).collect();
+        let queues: Vec<QueueId> = messages.iter().flat_map(|routed| &routed.copies).map(|(queue, _)| *queue).collect();
         let tickets = messages.len();
         (0..).zip(messages).for_each(|(ticket, routed)| self.send(routed, ticket));
         self.await_results(notices, &queues, tickets).await

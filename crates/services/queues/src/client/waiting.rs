@@ -22,7 +22,7 @@ type Consumers = BTreeMap<ConsumerId, Readable>;
 enum Outcome {
     Delivered(Popped),
     GivenUp,
-    /// A list was deleted, and may be created again.
+    /// A list was deleted and may be created again, or its topic has appeared.
     Deleted,
 }
 
@@ -64,7 +64,11 @@ impl QueueClient {
     ) -> Result<Outcome, ClientError> {
         let mut appearing = FuturesUnordered::new();
         for name in BTreeSet::from_iter(names) {
-            appearing.push(self.service.wait_for_queue(name).map(move |waiter| (name, waiter)));
+            appearing.push(
+                self.service
+                    .wait_for_queue(name, |image| self.may_adopt(image, name))
+                    .map(move |waiter| (name, waiter)),
+            );
         }
         let mut subscribing = FuturesUnordered::new();
         loop {

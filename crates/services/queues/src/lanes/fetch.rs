@@ -123,6 +123,9 @@ impl Queues {
                 if !names.iter().all(|name| self.partitions.may_read(reader, &image, name)) {
                     return Part::Lane(Err(ErrorCode::TopicAuthorizationFailed));
                 }
+                if self.check_fence().is_err() {
+                    return Part::Lane(Err(ErrorCode::KafkaStorageError));
+                }
                 Part::Lane(self.lane(PartitionId { topic: topic.id, index: requested.key.partition }))
             }
             None => Part::Plain,

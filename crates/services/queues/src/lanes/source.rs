@@ -39,7 +39,7 @@ pub(crate) enum Order {
         /// The consumer of the lane. Earlier versions do not send it.
         #[serde(default)]
         worker: Worker,
-        /// True if the delivery counts must be durable first. Earlier versions do not send it.
+        /// True for the relay, which needs durable delivery counts. Earlier versions do not send it.
         #[serde(default)]
         saves_counts: bool,
     },
@@ -219,7 +219,7 @@ impl Queues {
         match order {
             Order::Take { queue, member, partitions, most, worker, saves_counts } => {
                 let member = Member { group: queue.into(), id: member.into() };
-                let messages = self.take_local(&member, partitions, most, worker).await?;
+                let messages = self.take_local(&member, partitions, most, worker, saves_counts).await?;
                 if saves_counts { self.save_counts(&member, messages).await } else { Ok(messages) }
             }
             Order::Settle { queue, member, records, verdict, generation } => {

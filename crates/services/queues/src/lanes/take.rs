@@ -67,13 +67,15 @@ struct Decoded {
 }
 
 impl Queues {
-    /// Acquires records in partitions that this broker leads. Returns at once if there are none.
+    /// Acquires records in partitions that this broker leads. Returns at once if there are none. With
+    /// `reports_loading`, fails with [`ErrorCode::OffsetNotAvailable`] if some are on their way from the bucket.
     pub(super) async fn take_local(
         self: &Arc<Self>,
         member: &Member,
         partitions: Vec<PartitionId>,
         max_records: usize,
         worker: Worker,
+        reports_loading: bool,
     ) -> Result<Vec<Message>, ErrorCode> {
         let settings = self.shares.settings_of(self, &member.group);
         let fetch = ShareFetch {
@@ -99,6 +101,9 @@ impl Queues {
                         continue;
                     }
                 };
+                if taken.is_loading && reports_loading {
+                    last_error = Err(ErrorCode::OffsetNotAvailable);
+                }
                 let decoded = decode(partition, &taken);
                 if let (Some((code, reason)), Some(first)) = (decoded.reason, decoded.corrupt.first()) {
                     self.partitions.report_unreadable(partition, *first, *first, &reason);

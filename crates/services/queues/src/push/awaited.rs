@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use amqp_routing::Name;
+use controller::ClusterImage;
 use model::Mutex;
 use tokio::sync::{Mutex as FairMutex, OwnedMutexGuard};
 
@@ -21,11 +22,21 @@ pub(crate) struct Waiter<'a> {
 }
 
 impl Queues {
-    /// Returns when a push queue has existed, and all earlier clients have dropped their results.
-    pub(crate) async fn wait_for_queue<'a>(&'a self, name: &'a Name) -> Waiter<'a> {
+    /// Returns when a push queue has existed or could be created, and all earlier clients have dropped their results.
+    pub(crate) async fn wait_for_queue<'a>(
+        &'a self,
+        name: &'a Name,
+        can_create: impl Fn(&ClusterImage) -> bool,
+    ) -> Waiter<'a> {
         let (mut waiter, line) = Waiter::join(&self.push.awaited, name);
         waiter.turn = Some(line.lock_owned().await);
-        if self.controller.watch().wait_for(|image| image.topology().queue(name).is_some()).await.is_err() {
+        if self
+            .controller
+            .watch()
+            .wait_for(|image| image.topology().queue(name).is_some() || can_create(image))
+            .await
+            .is_err()
+        {
             return std::future::pending().await; // the broker stops
         }
         waiter

@@ -74,7 +74,7 @@ pub(super) async fn forward(
     let current = service.image();
     let is_deleted = current.topology().queue_by_id(queue.id).is_none();
     let image = failed.image.take().filter(|_| is_deleted).unwrap_or(current);
-    let now_ms = service.shares.now().wall_ms;
+    let now_ms = service.env.stable_clock.now_ms();
     let has_no_limit =
         queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
     let new = letters.into_iter().map(|letter| Pending::new(letter, queue.clone()));
@@ -95,7 +95,7 @@ pub(super) async fn forward(
     let finished = attempt.extract_if(.., |pending| pending.copies.is_empty()).map(|it| it.letter).collect();
     attempt.into_iter().for_each(|pending| failed.add(pending));
     let reason = error.map(|(to, error)| describe(&image, to, &error)).or(problem.map(|problem| problem.to_string()));
-    failed.schedule(&queue, reason, service.shares.now().wall_ms);
+    failed.schedule(&queue, reason, service.env.stable_clock.now_ms());
     failed.image = (!failed.letters.is_empty()).then_some(image);
     (finished, failed)
 }

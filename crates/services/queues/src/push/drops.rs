@@ -19,7 +19,8 @@ const MAX_SUBJECTS: usize = 100;
 pub(crate) enum DropReason {
     /// A queue has discarded it, and has no dead-letter exchange that routes it.
     Discarded(DeadReason),
-    /// Its record was deleted from the queue's topic, or its source or destination was deleted while it waited as a dead letter.
+    /// Its record was deleted from the queue's topic, or with an unused queue. Or its source or destination was deleted while it
+    /// waited as a dead letter.
     Deleted,
     /// Its queue had no space for it, or no leader.
     NotStored,

@@ -15,7 +15,7 @@
 //! | `dead_letters`, `routes` | forwards discarded messages to other queues; decides if a queue takes them |
 //! | `transport`, `streams` | ordered delivery of commands and events between brokers; their buffers |
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
-//! | `presence` | decides which brokers are gone, and whether this one is isolated |
+//! | `presence` | decides whether this broker may serve clients |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
 //! | `relay`, `publisher` | pushes the records of a share group; stores the messages that are sent to it |
 //! | `awaited` | the clients that wait for queues that don't exist yet |
@@ -52,9 +52,9 @@ use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
 use node::Node;
-use push_queue::{Command, Gateway, QueueId, RunningLease, Transport};
+use push_queue::{Command, Gateway, QueueId, Receipt, RunningLease, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::push::awaited::Awaited;
 use crate::push::drops::DropLog;
@@ -75,6 +75,10 @@ pub struct PushQueues {
     pub(crate) process: u64,
     /// The numbers of the open connections, which may own exclusive queues.
     pub(crate) connections: watch::Sender<BTreeSet<u64>>,
+    /// Each client of a single request has a receiver, so that a stop can wait for its response.
+    pub(crate) requests: watch::Sender<()>,
+    /// The lists that are being made permanent.
+    pub(crate) kept_lists: Mutex<BTreeSet<QueueId>>,
     /// The reason why this broker serves no connections now.
     pub(crate) unavailable: watch::Sender<Option<Unavailable>>,
     /// False if this broker may have missed changes of the cluster image.
@@ -98,8 +102,8 @@ pub struct PushQueues {
     pub(crate) drops: DropLog,
     awaited: Awaited,
     streams: Streams,
-    /// The last time at which this broker did not reach a majority.
-    cut_off_at: Mutex<Instant>,
+    /// Held by the one task that asks the controller for those changes.
+    refreshing: tokio::sync::Mutex<()>,
     lease: Lease,
 }
 
@@ -109,6 +113,9 @@ pub enum Unavailable {
     /// The broker does not reach a majority, or the others may have given up on it.
     #[error("this broker can't reach a majority of its cluster, or was removed from it; connect to another broker")]
     Isolated,
+    /// A standby has taken over, and hands out the same messages.
+    #[error("another broker has taken over this one's backup, so this one serves no queues; connect to that broker")]
+    Fenced,
     /// The broker stops.
     #[error("broker forced connection closure with reason 'shutdown'")]
     Stopping,
@@ -130,6 +137,8 @@ impl PushQueues {
             gateway: Gateway::new(transport, process),
             process,
             connections: watch::Sender::default(),
+            requests: watch::Sender::default(),
+            kept_lists: Mutex::default(),
             unavailable: watch::Sender::new(None),
             is_current: AtomicBool::new(false),
             owned: RwLock::default(),
@@ -145,7 +154,7 @@ impl PushQueues {
             drops: DropLog::default(),
             awaited: Awaited::default(),
             streams: Streams::default(),
-            cut_off_at: Mutex::new(Instant::now()),
+            refreshing: tokio::sync::Mutex::default(),
             lease: Lease::new(),
         }
     }
@@ -193,7 +202,11 @@ impl PushQueues {
     /// Closes the connections, and stores the progress of all queues.
     pub async fn shut_down(&self) {
         self.unavailable.send_replace(Some(Unavailable::Stopping));
-        timeout(STOP_TIMEOUT, self.connections.subscribe().wait_for(BTreeSet::is_empty)).await.ok();
+        let clients_left = async {
+            self.connections.subscribe().wait_for(BTreeSet::is_empty).await.ok();
+            self.requests.closed().await;
+        };
+        timeout(STOP_TIMEOUT, clients_left).await.ok();
         let owned: Vec<Arc<Owned>> = self.owned.read().values().cloned().collect();
         owned.iter().for_each(|owned| drop(owned.mailbox.send(Input::Stop)));
         let closed = async {
@@ -212,6 +225,8 @@ pub(super) enum Input {
     Command(BrokerId, u64, Command),
     /// This broker is gone.
     Lose(BrokerId),
+    /// The gateway may never get the reply with this lease.
+    Unseen(Receipt),
     /// The queue may have been deleted, or have another leader.
     Check,
     /// Asks for up to this many leases.

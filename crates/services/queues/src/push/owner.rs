@@ -21,6 +21,7 @@ use shard::Wait;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::lost_offsets;
 use crate::push::dead_letters::Failed;
 use crate::push::drops::DropReason;
 use crate::push::log::{AppendError, OnFailure};
@@ -123,9 +124,10 @@ impl Owner {
     async fn open(service: Arc<Queues>, definition: Arc<QueueDefinition>, owned: Arc<Owned>) -> Option<Self> {
         let options = definition.options.clone();
         let (queue, messages) = match definition.partition() {
-            None => {
-                (Queue::temporary(options, service.shares.now().wall_ms), Backing::Temporary(Temporary::new(&service)))
-            }
+            None => (
+                Queue::temporary(options, service.env.stable_clock.now_ms()),
+                Backing::Temporary(Temporary::new(&service)),
+            ),
             Some(partition) => {
                 let mut pause = Duration::from_millis(1); // a new partition opens within milliseconds
                 let (led, (stored, progress, horizon)) = loop {
@@ -145,7 +147,7 @@ impl Owner {
                     service.send_envelope(*gateway, Envelope::Event(definition.id, 0, recover));
                 }
                 let gateways = gateways.into_iter().collect();
-                let now_ms = service.shares.now().wall_ms;
+                let now_ms = service.env.stable_clock.now_ms();
                 let state = Stored {
                     id: definition.id,
                     created_ms: stored.state.created_ms,
@@ -155,8 +157,8 @@ impl Owner {
                     is_from_gateway: is_from_broker,
                 };
                 let mut queue = Queue::stored(options, state, gateways, now_ms);
-                if stored.state.start_offset < 0 {
-                    queue.request_snapshot(); // so that tools find the queue's share group
+                if stored.state.log_epoch.is_none() {
+                    queue.request_snapshot(); // also lets tools find the share group of a new queue
                 }
                 owned.stored_start.store(stored.state.start_offset.max(0), Ordering::Relaxed);
                 (queue, Backing::Log(Log { led, changes, progress: stored }))
@@ -189,7 +191,7 @@ impl Owner {
         let mut timer_ms = None;
         let mut received = Vec::new();
         loop {
-            let now_ms = self.service.shares.now().wall_ms;
+            let now_ms = self.service.env.stable_clock.now_ms();
             self.update_definition(now_ms);
             received.drain(..).for_each(|input| self.take(input, now_ms));
             received.shrink_to(64);
@@ -222,7 +224,7 @@ impl Owner {
                     self.has_waiting_letters = self.failed_letters.count() > 0;
                     self.queue.take_back_letters(&std::mem::take(&mut self.failed_letters.returned));
                 }
-                Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.shares.now().wall_ms),
+                Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.env.stable_clock.now_ms()),
                 _ = inputs.recv_many(&mut received, MAX_INPUTS) => {}
                 () = &mut timer, if timer_ms.is_some() => timer_ms = None,
                 Some(()) = OptionFuture::from(changes) => {}
@@ -241,6 +243,7 @@ impl Owner {
             Input::Command(gateway, session, command) => self.queue.handle(gateway, session, command, now_ms),
             Input::Lose(gateway) => self.queue.lose_gateway(gateway, now_ms),
             Input::ListLeases(max, reply) => drop(reply.send(self.queue.leases().take(max).collect())),
+            Input::Unseen(receipt) => self.queue.note_unseen(receipt),
             Input::Check => self.must_end |= !self.exists(),
             Input::Stop => self.must_end = true,
         }
@@ -366,9 +369,9 @@ impl Owner {
         let Some(Log { led, progress, .. }) = self.messages.log() else { return };
         let (service, led, progress) = (self.service.clone(), led.clone(), progress.clone());
         let write = async move {
-            let now_ms = service.env.clock.now_ms();
+            let (log_epoch, now_ms) = (lost_offsets::log_epoch(&led), service.env.clock.now_ms());
             loop {
-                match progress.write(&service, &snapshot, now_ms).await {
+                match progress.write(&service, &snapshot, log_epoch, now_ms).await {
                     Err(error) if error != ErrorCode::NotLeaderOrFollower && led.holds(&service) => {
                         sleep(RETRY_BACKOFF).await
                     }
@@ -402,12 +405,15 @@ impl Owner {
     async fn close(mut self) {
         while self.queue.must_be_deleted() && self.exists() && self.service.should_own(&self.definition) {
             let id = self.definition.id;
+            if self.queue.is_closed() && !self.service.controller.decide_deletion(id).await.unwrap_or(false) {
+                break; // the next task opens the queue, or tries again
+            }
             let is_needed = self.service.is_topic_needed(&self.definition);
             let change = if is_needed { Change::KeepTopic(id) } else { Change::DeleteQueues(vec![id]) };
             if self.service.apply_change(change, None).await.is_err() {
                 sleep(RETRY_BACKOFF).await;
             }
-            self.update_definition(self.service.shares.now().wall_ms);
+            self.update_definition(self.service.env.stable_clock.now_ms());
         }
         let is_deleted = !self.exists();
         if is_deleted {

@@ -11,6 +11,7 @@ use node::LedPartition;
 use push_queue::{Progress, Snapshot};
 use share::{Delivery, ShareKey, ShareState, StateBatch};
 
+use crate::lost_offsets;
 use crate::service::Queues;
 
 /// The stored progress of a queue.
@@ -32,10 +33,15 @@ impl StoredProgress {
         let in_blocks = state.batches.first().filter(|batch| batch.delivery == Delivery::Archived);
         let end = in_blocks.map_or(start, |it| it.last + 1);
         let horizon = state.batches.last().map_or(start, |it| it.last + 1);
-        let Some(progress) = Progress::restore(end, &blocks) else {
+        let Some(mut progress) = Progress::restore(end, &blocks) else {
             tracing::error!(group = %key.group, "the progress of a queue can't be read");
             return Err(ErrorCode::UnknownServerError);
         };
+        let known_end = lost_offsets::known_end(led, &state);
+        if progress.truncate(known_end) {
+            lost_offsets::warn(led, &key.group, known_end);
+            (state.start_offset, state.log_epoch) = (start.min(known_end), None);
+        }
         Ok((StoredProgress { key, state }, progress, horizon))
     }
 
@@ -45,6 +51,7 @@ impl StoredProgress {
         &self,
         service: &Arc<Queues>,
         snapshot: &Snapshot,
+        log_epoch: Option<i32>,
         now_ms: i64,
     ) -> Result<Self, ErrorCode> {
         let Snapshot { start, end, horizon, finished, blocks } = snapshot;
@@ -56,10 +63,12 @@ impl StoredProgress {
             written_ms: now_ms,
             complete: i32::try_from(*finished).unwrap_or(i32::MAX),
             batches: batches.into_iter().filter(|batch| batch.first <= batch.last).collect(),
+            log_epoch,
             ..self.state
         };
         let stored = service.write_share_blocks(&self.key, &state, blocks).await?;
-        (stored.as_ref() == Some(&state))
+        stored
+            .is_some_and(|stored| state.is_stored_as(&stored))
             .then(|| StoredProgress { key: self.key.clone(), state })
             .ok_or(ErrorCode::NotLeaderOrFollower)
     }

@@ -30,6 +30,10 @@ const MAX_BATCH: usize = 500;
 /// A flush fails once a verdict of its client has been waiting for this long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The time for which a single receive waits for the bucket, and the pause between its attempts.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(10);
+const LOAD_BACKOFF: Duration = Duration::from_millis(5);
+
 /// No records are delivered while this many verdicts can't be stored.
 const MAX_UNSTORED_VERDICTS: usize = 10_000;
 
@@ -109,7 +113,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                     return relay.send(Event::Deleted);
                 }
                 Input::Stop => return relay.stop().await,
-                Input::Check | Input::Lose(_) | Input::ListLeases(..) => {}
+                Input::Check | Input::Lose(_) | Input::Unseen(_) | Input::ListLeases(..) => {}
             }
         }
         relay.store_verdicts().await;
@@ -191,7 +195,7 @@ impl Relay {
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
                 let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
-                reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
+                reply.delivery = self.take(member, 1, &Worker::default(), LOAD_TIMEOUT).await?.pop();
                 // A partition without a leader does not keep the others' records back, but the queue must not look empty.
                 let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
                 reply.ready =
@@ -237,7 +241,8 @@ impl Relay {
         let Some((id, spare)) = self.next_consumer().map(|it| (it.id, it.spare_messages())) else { return false };
         let worker = self.worker_of(id);
         let until = self.end_of_new_lock();
-        let deliveries = self.take(id, MAX_BATCH.min(spare as usize), &worker).await.unwrap_or_default();
+        let deliveries =
+            self.take(id, MAX_BATCH.min(spare as usize), &worker, Duration::ZERO).await.unwrap_or_default();
         let has_any = !deliveries.is_empty();
         for delivery in deliveries {
             self.members.entry(id).and_modify(|member| {
@@ -250,18 +255,25 @@ impl Relay {
         has_any
     }
 
-    /// Locks records for a member.
+    /// Locks records for a member. Waits up to `max_load_time` for those in the bucket.
     async fn take(
         &mut self,
         member: ConsumerId,
         max_count: usize,
         worker: &Worker,
+        max_load_time: Duration,
     ) -> Result<Vec<Delivery>, QueueError> {
         let name = self.service.relay_member(member).into();
         if self.verdicts.values().map(|it| it.records.len()).sum::<usize>() >= MAX_UNSTORED_VERDICTS {
             return back_off().await;
         }
-        let taken = self.service.take_records(&self.group, &name, &self.source, Taker::Relay, max_count, worker).await;
+        let take = || self.service.take_records(&self.group, &name, &self.source, Taker::Relay, max_count, worker);
+        let deadline = Instant::now() + max_load_time;
+        let mut taken = take().await;
+        while matches!(taken, Err(ErrorCode::OffsetNotAvailable)) && Instant::now() < deadline {
+            sleep(LOAD_BACKOFF).await;
+            taken = take().await;
+        }
         let records = match taken {
             Ok(records) => records,
             Err(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError) => {

@@ -80,9 +80,10 @@ pub(crate) fn has_route_to(image: &ClusterImage, share_queue: &str) -> bool {
 pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Options {
     let keeps_messages = queue.options.needs_dead_letter_queue && check_route(service, image, queue).is_err();
     let is_bound = image.topology().sources_of(Destination::Queue(queue.id)).next().is_some();
+    let may_expire = !is_bound || queue.options.empty_timeout_ms == Options::DELETING;
     Options {
         max_releases: queue.options.max_releases.filter(|_| !keeps_messages),
-        empty_timeout_ms: queue.options.empty_timeout_ms.filter(|_| !is_bound), // no push would bring its bindings back
+        empty_timeout_ms: queue.options.empty_timeout_ms.filter(|_| may_expire), // no push would bring its bindings back
         stores_replay: image.features().level(QUEUE_VERSION) >= 5,
         ..queue.options.clone()
     }

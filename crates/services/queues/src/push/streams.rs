@@ -1,9 +1,11 @@
 //! The envelopes that wait for each other broker, and the last batch that each has sent here.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use model::{BrokerId, Mutex};
-use push_queue::{Command, Envelope, Event, Message, Request, Selection};
+use push_queue::{Command, Envelope, Event, Leased, Message, QueueId, Receipt, Request, Selection};
+use tokio::time::Instant;
 
 /// The size above which no further envelope is added to a batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -14,10 +16,14 @@ const MAX_BYTES_FOR_DIRECT: usize = 64 << 20;
 /// The estimated size of an envelope without its message.
 const ENVELOPE_BYTES: usize = 64;
 
+/// A lease does not count as an attempt if its reply is not confirmed within this time, which is below the shortest timeout.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(700);
+
 /// The streams to and from other brokers.
 #[derive(Default)]
 pub(super) struct Streams {
     outgoing: Mutex<BTreeMap<BrokerId, Outgoing>>,
+    discarded_leases: Mutex<Vec<UnconfirmedLease>>,
     /// The process and the number of the last batch from each broker.
     pub(super) received: Mutex<BTreeMap<BrokerId, (u64, u64)>>,
 }
@@ -29,6 +35,18 @@ struct Outgoing {
     /// The number of the batch in flight. A change tells the task to abandon that batch.
     number: u64,
     has_task: bool,
+    /// The number of envelopes that have entered a batch.
+    sent: usize,
+    leases: VecDeque<UnconfirmedLease>,
+}
+
+/// A lease in a reply that the receiver has not confirmed.
+struct UnconfirmedLease {
+    /// The position of the reply in its stream.
+    position: usize,
+    since: Instant,
+    queue: QueueId,
+    receipt: Receipt,
 }
 
 impl Streams {
@@ -37,6 +55,12 @@ impl Streams {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.entry(to).or_default();
         stream.bytes += size_of_envelope(&envelope);
+        if let Envelope::Event(queue, _, Event::Reply { result: Ok(reply), .. }) = &envelope {
+            let position = stream.sent + stream.envelopes.len();
+            let note =
+                |it: &Leased| UnconfirmedLease { position, since: Instant::now(), queue: *queue, receipt: it.receipt };
+            stream.leases.extend(reply.leased.iter().map(note));
+        }
         stream.envelopes.push_back(envelope);
         !std::mem::replace(&mut stream.has_task, true)
     }
@@ -48,6 +72,7 @@ impl Streams {
     /// Discards what was not sent to a broker that is gone.
     pub(super) fn clear(&self, to: BrokerId) {
         if let Some(stream) = self.outgoing.lock().get_mut(&to) {
+            self.discarded_leases.lock().extend(stream.leases.drain(..));
             *stream = Outgoing { number: stream.number + 1, has_task: stream.has_task, ..Outgoing::default() };
         }
     }
@@ -56,14 +81,27 @@ impl Streams {
     pub(super) fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.get_mut(&to)?;
+        while stream.leases.pop_front_if(|lease| lease.position < stream.sent).is_some() {}
         let mut batch = Vec::new();
         let mut bytes = 0;
         while let Some(envelope) = stream.envelopes.pop_front_if(|_| bytes < BATCH_BYTES) {
             bytes += size_of_envelope(&envelope);
             batch.push(envelope);
         }
+        stream.sent += batch.len();
         (stream.bytes, stream.number, stream.has_task) = (stream.bytes - bytes, stream.number + 1, bytes > 0);
         stream.has_task.then_some((stream.number, batch))
+    }
+
+    /// Returns the leases whose replies were discarded, or are overdue.
+    pub(super) fn take_unseen_leases(&self) -> Vec<(QueueId, Receipt)> {
+        let mut unseen = std::mem::take(&mut *self.discarded_leases.lock());
+        for stream in self.outgoing.lock().values_mut() {
+            while let Some(lease) = stream.leases.pop_front_if(|lease| lease.since.elapsed() >= REPLY_TIMEOUT) {
+                unseen.push(lease);
+            }
+        }
+        unseen.into_iter().map(|lease| (lease.queue, lease.receipt)).collect()
     }
 
     pub(super) fn is_in_flight(&self, to: BrokerId, number: u64) -> bool {

@@ -53,6 +53,11 @@ pub async fn supervise_queues(service: Arc<Queues>) {
             }
         }
         push.gateway.tick();
+        for (queue, receipt) in push.streams.take_unseen_leases() {
+            if let Some(owned) = push.owned.read().get(&queue) {
+                owned.mailbox.send(Input::Unseen(receipt)).ok();
+            }
+        }
         let is_in_use = service.uses_push_queues() || service.watches_cluster();
         push.drops.write(!is_in_use);
         let mut pause = std::pin::pin!(sleep(INTERVAL));

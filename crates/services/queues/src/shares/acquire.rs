@@ -36,6 +36,8 @@ pub struct Taken {
     pub state_epoch: i32,
     /// The reason why other records could not be read.
     pub unreadable: Option<LogError>,
+    /// True if the next records are on their way from the bucket.
+    pub is_loading: bool,
 }
 
 impl SharePartition {
@@ -49,11 +51,14 @@ impl SharePartition {
         whole_batches: bool,
         settings: &ShareSettings,
     ) -> (Acquirer, Result<Taken, ErrorCode>) {
+        if service.check_fence().is_err() {
+            return (to, Err(ErrorCode::KafkaStorageError));
+        }
         self.flight().records.forget_before(self.partition.log.log_start());
         let next = self.flight().records.next(to.now, &to.limits);
         self.handle_failures(service); // `next` has ended expired locks, some perhaps after the last allowed delivery
         match next.filter(|next| self.partition.log.is_remote(*next)).map(|next| self.prefetch(service, next)) {
-            Some(Ok(false)) => return (to, Ok(Taken::default())),
+            Some(Ok(false)) => return (to, Ok(Taken { is_loading: true, ..Taken::default() })),
             Some(Err(error)) => return (to, Err(error)),
             Some(Ok(true)) | None => {}
         }

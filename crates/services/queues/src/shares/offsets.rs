@@ -130,6 +130,7 @@ impl Queues {
                 written_ms: now_ms,
                 complete: 0,
                 batches: Vec::new(),
+                log_epoch: None,
                 ..last
             }
         };
@@ -139,6 +140,7 @@ impl Queues {
         }
         self.put_share_states(group, partitions().zip(new_states.iter().map(Some))).await?;
         self.close_shares(group, partitions()).await;
+        self.describe_shares(group, partitions()).await; // makes the leaders write the epochs of their logs
         Ok(())
     }
 

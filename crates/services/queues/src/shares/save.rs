@@ -13,6 +13,7 @@ use partitions::log_error_code;
 use shard::{Partition, Wait};
 use share::{AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable};
 
+use crate::lost_offsets;
 use crate::service::Queues;
 use crate::shares::partition::{Flight, Saved, SharePartition};
 use crate::shares::sessions::Member;
@@ -37,14 +38,20 @@ impl SharePartition {
     ) -> Result<Arc<Self>, ErrorCode> {
         let (mut state, later) = service.claim_share_state(&key, partition.leader_epoch).await?;
         let is_new = state.start_offset < 0;
-        let records = if is_new {
+        let known_end = lost_offsets::known_end(&partition, &state);
+        let has_lost = state.truncate(known_end);
+        let mut records = if is_new {
             state.created_ms = service.env.clock.now_ms();
             InFlight::begin(first_offset(service, &key, &partition.replica, settings.begins).await?)
         } else {
             InFlight::restore(&state, later, &settings.limits)
         };
-        // The state of a new group is not written yet, so its version is ahead of the saved one.
-        let flight = Mutex::new(Flight { records, version: u64::from(is_new) });
+        if has_lost {
+            lost_offsets::warn(&partition, &key.group, known_end);
+            records.forget_lost(known_end);
+        }
+        let must_save = is_new || has_lost || state.log_epoch.is_none();
+        let flight = Mutex::new(Flight { records, version: u64::from(must_save) });
         let state_epoch = state.state_epoch;
         let saved = tokio::sync::Mutex::new(Saved { version: 0, state, is_closed: false });
         let changes = Wait::on([partition.replica.clone()]);
@@ -109,8 +116,9 @@ impl SharePartition {
         let now = service.shares.now();
         let failures = {
             let mut flight = self.flight();
-            // Locks are not saved, so the window of a new leader may end before the records.
-            if let Some(last) = offsets.iter().max().filter(|_| matches!(verdict, Verdict::Accept | Verdict::Reject)) {
+            // Locks are not saved, so the window of a new leader may end before the records, unless they were lost.
+            let in_log = offsets.iter().filter(|offset| **offset < self.partition.log.log_end());
+            if let Some(last) = in_log.max().filter(|_| matches!(verdict, Verdict::Accept | Verdict::Reject)) {
                 flight.records.extend(*last);
             }
             offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now, &settings.limits));
@@ -168,7 +176,7 @@ impl SharePartition {
             let batch = dead_letters.as_mut().and_then(|letters| letters.unwritten.take());
             let stored = service.write_share_state(&self.key, &next, &later, batch).await?;
             match stored {
-                Some(stored) if stored == next => {
+                Some(stored) if next.is_stored_as(&stored) => {
                     next.batches.clear(); // only the epochs and times are needed for the next write
                     *saved = Saved { version, state: next, is_closed: false };
                     let mut flight = self.flight();
@@ -212,6 +220,8 @@ impl SharePartition {
             written_ms: service.env.clock.now_ms(),
             complete,
             batches,
+            // An administrator's offset beyond the log is no loss.
+            log_epoch: lost_offsets::log_epoch(&self.partition).filter(|_| start <= self.partition.log.log_end()),
         };
         (flight.version, next, later)
     }

@@ -25,12 +25,16 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates `brokers` brokers with these settings, and starts the first three.
 pub(super) async fn cluster(seed: u64, brokers: i32, settings: &[&str]) -> Context {
+    cluster_with(seed, brokers, settings, &Tampering::default()).await
+}
+
+pub(super) async fn cluster_with(seed: u64, brokers: i32, settings: &[&str], tampering: &Tampering) -> Context {
     let small = ["data-dir=data", "shards.per.broker=1", "journal.file.bytes=1048576", "disk.reserve.bytes=4194304"];
     let settings: Vec<String> = small.iter().chain(settings).map(|&setting| setting.to_owned()).collect();
     let founders = FOUNDERS.min(brokers as usize);
     let configs = (1..=brokers).map(|id| config(id, (brokers, founders), settings.clone())).collect();
     let world = World::new(seed);
-    let fleet = Arc::new(Fleet::new(&world, configs, founders, &Tampering::default()));
+    let fleet = Arc::new(Fleet::new(&world, configs, founders, tampering));
     let context = Context { world, fleet, topics: Arc::default() };
     assert!(start_all(&context, context.fleet.founders(), "on an empty disk").await);
     context

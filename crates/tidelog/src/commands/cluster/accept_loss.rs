@@ -36,9 +36,19 @@ async fn accept(client: Client, confirm: Confirm, output: Output) -> Result<(), 
     }
     confirm.ask(&format!("These partitions will be recreated empty: {}.", lost.join(", ")))?;
     let mut report = output.step_report();
-    for (topic, partition) in client.accept_loss().await? {
+    let recreated = client.accept_loss().await?;
+    for (topic, partition) in &recreated {
         let line = format!("{topic}-{partition} was recreated empty");
         report.step(&line, json!({ "topic": topic, "partition": partition }))?;
+    }
+    for (group, result) in admin::rewind_groups(&client, &recreated).await? {
+        match result {
+            Ok(()) => eprintln!("note: group {group} was moved to the start of these partitions"),
+            Err(err) => eprintln!(
+                "warning: group {group} may skip new records until `tidelog group reset-offsets` moves it to the start \
+                 of these partitions: {err}"
+            ),
+        }
     }
     report.end(Ok(()))
 }

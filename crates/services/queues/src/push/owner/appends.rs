@@ -78,7 +78,7 @@ impl Owner {
     }
 
     fn complete(&mut self, batch: Batch, result: Result<i64, AppendError>) {
-        let now_ms = self.service.shares.now().wall_ms;
+        let now_ms = self.service.env.stable_clock.now_ms();
         match (result, self.messages.log()) {
             (Ok(first), Some(_)) => self.queue.appended(batch, Ok(first), now_ms),
             (Err(AppendError::Rejected(reason)), _) => self.reject(batch, reason, now_ms),

@@ -1,16 +1,80 @@
 //! The shortest plans of the bugs that the model has found.
 
+use super::plan::Feature::{self, *};
 use super::plan::Operation::{self, *};
 use super::plan::Via::*;
-use super::plan::{MONTH, Origin, Plan};
+use super::plan::{Attempt, EMPTY_LIST_MS, MONTH, Origin, Plan};
 use super::player::play;
 
 /// Plays the operations at each broker of a cluster, and at a single one.
 fn check(origin: Origin, operations: &[Operation]) {
-    for (seed, (brokers, at)) in (0..).zip([(1, 0), (3, 0), (3, 1), (3, 2)]) {
-        let plan = Plan { seed, brokers, origin, steps: operations.iter().map(|it| (*it, at)).collect() };
+    check_with(origin, &[], operations);
+}
+
+/// The same with features, wherever the plan is possible.
+fn check_with(origin: Origin, features: &[Feature], operations: &[Operation]) {
+    let plan = |(seed, (brokers, at))| Plan {
+        seed,
+        brokers,
+        origin,
+        features: features.into(),
+        steps: operations.iter().map(|it| (*it, at)).collect(),
+    };
+    let plans: Vec<Plan> = (0..).zip([(1, 0), (3, 0), (3, 1), (3, 2)]).map(plan).filter(Plan::is_possible).collect();
+    assert!(!plans.is_empty());
+    for plan in plans {
         play(&plan).unwrap_or_else(|failure| panic!("{failure}\n{plan:?}"));
     }
+}
+
+#[test]
+fn messages_that_reuse_lost_offsets_are_delivered() {
+    for origin in [Origin::Amqp, Origin::Share] {
+        let finish_two = [Send(Amqp), Send(Amqp), Take(Amqp), Take(Amqp)];
+        check_with(origin, &[OneReplica], &[&finish_two[..], &[LoseDisk], &[Send(Kafka); 3]].concat());
+    }
+}
+
+#[test]
+fn a_message_for_a_list_that_is_being_deleted_is_delivered_or_not_confirmed() {
+    for via in [Kafka, Amqp, Http] {
+        let moments = (EMPTY_LIST_MS - 20..EMPTY_LIST_MS + 30).step_by(2).chain([3 * EMPTY_LIST_MS]);
+        let steps: Vec<Operation> =
+            moments.flat_map(|ms| [SendToIdleList(via, ms), SleepMs(200), Take(Redis)]).collect();
+        check(Origin::List, &steps);
+    }
+}
+
+#[test]
+fn a_fenced_broker_hands_out_no_messages() {
+    let attempts = [Amqp, Sqs, Redis].map(|via| Takeover(Attempt::Take(via)));
+    check_with(Origin::Sqs, &[Bucket], &[&[Send(Sqs)], &attempts[..]].concat());
+}
+
+#[test]
+fn a_thawed_broker_knows_the_new_acls() {
+    for frozen_s in [2, 12] {
+        let attempts = [Attempt::Send(Sqs), Attempt::Send(Amqp), Attempt::Purge(Cli), Attempt::Take(Redis)];
+        check(Origin::Sqs, &[&[Send(Sqs)], &attempts.map(|it| Deny(it, frozen_s))[..]].concat());
+    }
+}
+
+#[test]
+fn an_acl_names_a_queue_as_its_users_do() {
+    let attempts = [Attempt::Send(Redis), Attempt::Send(Kafka), Attempt::Take(Redis), Attempt::Take(Amqp)];
+    check_with(Origin::List, &[OddName], &[&[Send(Redis)], &attempts.map(|it| Deny(it, 0))[..]].concat());
+}
+
+#[test]
+fn a_queue_whose_messages_are_in_the_bucket_does_not_look_empty() {
+    for via in [Cli, Amqp] {
+        check_with(Origin::Share, &[Bucket], &[Tier, Send(Kafka), Send(Kafka), Tier, Send(Kafka), Tier, Take(via)]);
+    }
+}
+
+#[test]
+fn the_messages_of_an_abandoned_auto_delete_queue_are_counted() {
+    check(Origin::AutoDelete, &[Send(Amqp), Send(Amqp), Send(Amqp), Wait(Amqp)]);
 }
 
 #[test]
@@ -30,6 +94,7 @@ fn the_own_topic_of_a_queue_is_not_compacted() {
 #[test]
 fn a_message_that_is_confirmed_while_a_clock_is_behind_does_not_expire_with_its_correction() {
     check(Origin::Sqs, &[SendAtWrongTime(Sqs, -MONTH), SendAtWrongTime(Redis, -MONTH), SendAtWrongTime(Kafka, -MONTH)]);
+    check_with(Origin::Amqp, &[Ttl], &[SendAtWrongTime(Amqp, -30), SendAtWrongTime(Amqp, 30)]);
 }
 
 #[test]

@@ -4,9 +4,12 @@
 //! `QUEUE_SEEDS=0..10000` chooses the seeds.
 
 mod cases;
+mod faults;
+mod kafka;
 mod model;
 mod plan;
 mod player;
+mod polls;
 mod protocols;
 
 use std::ops::Range;
