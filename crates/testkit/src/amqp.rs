@@ -110,6 +110,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
         self.call(1, (50, 30), &[&[0, 0], &short(queue), &[0]]).await.map(drop)
     }
 
+    /// Deletes a queue, and returns the number of its ready messages.
+    pub async fn delete(&mut self, queue: &str) -> io::Result<u32> {
+        let reply = self.call(1, (50, 40), &[&[0, 0], &short(queue), &[0]]).await?;
+        Ok((&reply[reply.len() - 4..]).get_u32())
+    }
+
     /// Binds a queue to `amq.fanout`.
     pub async fn bind_to_fanout(&mut self, queue: &str) -> io::Result<()> {
         self.bind(queue, "amq.fanout", "").await

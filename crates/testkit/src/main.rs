@@ -11,10 +11,6 @@ use testkit::sim::{
     Step, Summary, run_cluster, run_large_cluster, run_with_all_clients, run_with_amqp, run_with_bad_disk,
     run_with_bucket, run_with_mirror, run_with_sqs,
 };
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::FormatTime;
-use tracing_subscriber::prelude::*;
 
 /// Tools for testing Tidelog.
 #[derive(Parser)]
@@ -77,15 +73,6 @@ struct Simulate {
     verbose: bool,
 }
 
-/// Prints the simulated time since the run began, in seconds.
-struct SimulatedTime;
-
-impl FormatTime for SimulatedTime {
-    fn format_time(&self, out: &mut Writer<'_>) -> std::fmt::Result {
-        write!(out, "{:>9.3}", testkit::sim::elapsed().as_secs_f64())
-    }
-}
-
 /// Ends the process if a run uses far too much CPU time. Then some task never waits, so simulated time stands still.
 /// The returned channel takes the seed of each run that begins.
 fn watch() -> Sender<u64> {
@@ -142,10 +129,7 @@ fn simulate(
         return ExitCode::FAILURE;
     }
     if verbose {
-        let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
-        let from_env = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse().ok());
-        let lines = tracing_subscriber::fmt::layer().with_timer(SimulatedTime);
-        tracing_subscriber::registry().with(lines.with_filter(from_env.unwrap_or_else(usual))).init();
+        testkit::sim::print_log();
     }
     let (mut summary, begun) = (Summary::default(), watch());
     let seeds = seed.map_or(from..from + seeds, |seed| seed..seed + 1);

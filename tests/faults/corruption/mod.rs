@@ -3,6 +3,7 @@
 
 mod indexes;
 mod journal;
+mod lost_offsets;
 mod manifests;
 mod repair;
 mod replicas;

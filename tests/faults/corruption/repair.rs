@@ -13,7 +13,7 @@ use crate::kit::files::{Snapshot, flip, the_one};
 use crate::kit::records::{KeptRecords, bounds};
 
 /// Runs `tidelog repair` on a broker's directory.
-fn repair(broker: &Broker, more: &[&str]) -> Finished {
+pub(super) fn repair(broker: &Broker, more: &[&str]) -> Finished {
     let mut command = Command::new(binary());
     command.args(["repair", "--data-dir"]).arg(broker.data_dir()).args(more).stdin(Stdio::null());
     Child::spawn(&mut command).unwrap().finish(LIMIT).unwrap()

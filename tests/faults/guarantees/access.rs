@@ -3,14 +3,46 @@
 use std::fs;
 use std::time::Instant;
 
+use rustix::process::Signal;
+use serde_json::json;
 use support::{Program, jvm_of_tools};
 use tempfile::TempDir;
+use testkit::process::{Cluster, Finished};
+use testkit::sqs::SqsClient;
 
 use super::*;
 use crate::bucket::wait_until;
 
 const ADMIN_PASSWORD: &str = "the-admins-password";
 const PASSWORD: &str = "tea-and-biscuits";
+
+fn launch() -> Launch {
+    with_all_ports(Broker::launch())
+        .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT")
+        .set("sasl.enabled.mechanisms", "SCRAM-SHA-256")
+        .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .set("super.users", "User:admin")
+        .set("access.key.secret", "of this test")
+        .set("http.plaintext.login.enable", true)
+        .env("TIDELOG_ADMIN_PASSWORD", ADMIN_PASSWORD)
+}
+
+/// Runs a command as the administrator.
+fn administer(broker: &Broker, line: &str) -> Finished {
+    let login = format!("ScramLoginModule required username=\"admin\" password=\"{ADMIN_PASSWORD}\";");
+    let settings =
+        format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config={login}\n");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, settings).unwrap();
+    command(broker, &format!("{line} --command-config {}", file.path().display())).finish()
+}
+
+/// Creates an access key, and returns its id and its secret.
+fn add_key(broker: &Broker, user: &str) -> Option<(String, String)> {
+    let printed = administer(broker, &format!("user key add {user}")).success().unwrap().stdout;
+    let mut values = printed.lines().map(|line| line.split_once('=').unwrap().1.to_owned());
+    values.next().zip(values.next())
+}
 
 /// A broker with logins and ACLs. The user `shop` may do anything with the topics of the front ends.
 struct Secured {
@@ -21,16 +53,9 @@ struct Secured {
 
 impl Secured {
     fn start(settings: &[(&str, u128)]) -> Self {
-        let launch = with_all_ports(Broker::launch())
-            .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT")
-            .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-            .set("super.users", "User:admin")
-            .set("access.key.secret", "of this test")
-            .set("http.plaintext.login.enable", true);
-        let launch = settings.iter().fold(launch, |launch, (name, value)| launch.set(name, value));
+        let launch = settings.iter().fold(launch(), |launch, (name, value)| launch.set(name, value));
         // The administrator is created only if SCRAM is the only mechanism, and this librdkafka has only PLAIN.
-        let first = launch.clone().set("sasl.enabled.mechanisms", "SCRAM-SHA-256");
-        let mut broker = first.env("TIDELOG_ADMIN_PASSWORD", ADMIN_PASSWORD).start().unwrap();
+        let mut broker = launch.clone().start().unwrap();
         broker.stop().unwrap();
         broker.restart_as(&launch.set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256")).unwrap();
 
@@ -40,9 +65,7 @@ impl Secured {
         secured.administer(amqp::CREATE_RELAYED_QUEUE);
         secured.administer(&format!("user add shop --new-password-file {}", secured.file(PASSWORD)));
         secured.change_acls("add shop --allow all");
-        let key = secured.administer("user key add shop");
-        let mut values = key.lines().map(|line| line.split_once('=').unwrap().1.to_owned());
-        secured.target.key = values.next().zip(values.next());
+        secured.target.key = add_key(&secured.broker, "shop");
         secured
     }
 
@@ -54,10 +77,7 @@ impl Secured {
     }
 
     fn administer(&self, line: &str) -> String {
-        let login = format!("PlainLoginModule required username=\"admin\" password=\"{ADMIN_PASSWORD}\";");
-        let settings = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={login}\n");
-        let settings = self.file(&settings);
-        command(&self.broker, &format!("{line} --command-config {settings}")).run()
+        administer(&self.broker, line).success().unwrap().stdout
     }
 
     /// Runs `tidelog acl` for the topics of all front ends.
@@ -206,4 +226,34 @@ async fn an_acl_covers_one_virtual_host_and_a_deny_for_its_former_name_still_app
     assert_eq!(open().await, [true, true, true]);
     secured.administer("acl add shop --deny all --topic tasks.prod.*");
     assert_eq!(open().await, [true, true, false]);
+}
+
+#[test]
+fn an_acl_for_a_name_that_nothing_can_have_is_rejected() {
+    let broker = launch().start().unwrap();
+    for name in ["shop*secret", "*secret*", "secret\t"] {
+        let rejected = administer(&broker, &format!("acl add * --deny all --topic {name}"));
+        assert!(
+            !rejected.status.success() && rejected.stderr.contains("no name of a topic or a queue"),
+            "{rejected:?}"
+        );
+    }
+    assert_eq!(administer(&broker, "acl list").success().unwrap().stdout, "");
+}
+
+#[tokio::test]
+async fn a_thawed_broker_rejects_a_key_that_was_revoked_meanwhile() {
+    let mut cluster = Cluster::start_as(&[launch(), launch(), launch()]).unwrap();
+    for action in ["SendMessage", "PurgeQueue"] {
+        let key = add_key(cluster.broker(1), "admin");
+        let mut client = SqsClient::connect(&cluster.broker(3).sqs_address().unwrap(), "jobs").await.unwrap();
+        client.key.clone_from(&key);
+        client.create(json!({})).await.unwrap();
+        cluster.broker(3).process().signal(Signal::STOP).unwrap();
+        administer(cluster.broker(1), &format!("user key remove {}", key.unwrap().0)).success().unwrap();
+        // The request is in the socket before the broker runs again.
+        let thaw = async { cluster.broker(3).process().signal(Signal::CONT).unwrap() };
+        let (answer, ()) = tokio::join!(biased; client.call(action, json!({ "MessageBody": "1" })), thaw);
+        answer.expect_err(action);
+    }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{BrokerId, Dialer, HostPort};
+use model::{BrokerId, Clock, Dialer, HostPort, SystemClock};
 
 use crate::{Login, Tls, TokenSource};
 
@@ -28,6 +28,8 @@ pub struct Options {
     pub own_broker: Option<(BrokerId, HostPort)>,
     /// A simulated network, in place of TCP and TLS.
     pub network: Option<Arc<dyn Dialer>>,
+    /// The clock for records without a timestamp.
+    pub clock: Arc<dyn Clock>,
 }
 
 impl Default for Options {
@@ -41,6 +43,7 @@ impl Default for Options {
             tokens: None,
             own_broker: None,
             network: None,
+            clock: Arc::new(SystemClock),
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use model::{Clock, ErrorCode, SystemClock};
+use model::{Clock, ErrorCode};
 use record::{Compression, Header};
 use wire::messages::InitProducerIdRequest;
 
@@ -63,8 +63,6 @@ pub struct ProducerOptions {
     /// The first partition for records without a key, modulo the number of partitions. Choose a random number, or
     /// short-lived producers will all write to the same partition.
     pub first_partition: u32,
-    /// The clock for records without a timestamp.
-    pub clock: Arc<dyn Clock>,
     /// The callback for acknowledged batches.
     pub on_written: Option<OnWritten>,
 }
@@ -77,7 +75,6 @@ impl Default for ProducerOptions {
             batch_bytes: 1_000_000,
             buffer_bytes: 16 * 1024 * 1024,
             first_partition: 0,
-            clock: Arc::new(SystemClock),
             on_written: None,
         }
     }
@@ -122,6 +119,7 @@ pub struct Written {
 pub struct Producer {
     topic: String,
     options: ProducerOptions,
+    clock: Arc<dyn Clock>,
     partitions: usize,
     shared: Arc<Shared>,
     delivery: tokio::task::JoinHandle<()>,
@@ -140,9 +138,9 @@ impl Producer {
         let partitions = topic.partitions.len().max(1);
         let buffer = Buffer::new(identity, &options, partitions);
         let shared = Arc::new(Shared::new(buffer, options.on_written.clone()));
-        let name = topic.name.clone();
+        let (name, clock) = (topic.name.clone(), client.options().clock.clone());
         let delivery = tokio::spawn(delivery::run(client, topic, options.acks, shared.clone()));
-        Ok(Producer { topic: name, options, partitions, shared, delivery })
+        Ok(Producer { topic: name, options, clock, partitions, shared, delivery })
     }
 
     /// Adds a record to its batch. Waits while the buffer is full.
@@ -154,7 +152,7 @@ impl Producer {
         self.check(&record)?;
         let partition =
             record.partition.or_else(|| record.key.map(|key| crate::partition_for_key(key, self.partitions)));
-        let timestamp = record.timestamp.unwrap_or_else(|| self.options.clock.now_ms());
+        let timestamp = record.timestamp.unwrap_or_else(|| self.clock.now_ms());
         let size = record.size_bytes();
         self.shared.wait_below(self.options.buffer_bytes).await?;
         loop {

@@ -54,6 +54,7 @@ mod fleet;
 mod handled;
 mod heal;
 mod large_cluster;
+mod log;
 mod mirror;
 mod nemesis;
 mod network;
@@ -74,9 +75,10 @@ mod trace;
 mod world;
 
 pub use large_cluster::{Metadata, Step, run_large_cluster};
+pub use log::print_log;
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
 pub use run::{
-    elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bad_disk, run_with_bucket,
-    run_with_mirror, run_with_sqs,
+    run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bad_disk, run_with_bucket, run_with_mirror,
+    run_with_sqs,
 };

@@ -197,6 +197,12 @@ impl Node {
         self.state.lock().must_restore = true;
     }
 
+    /// Removes `--restore` from later starts.
+    #[cfg(test)]
+    pub(crate) fn stop_restoring(&self) {
+        self.state.lock().must_restore = false;
+    }
+
     /// Returns true if the broker has uploaded a complete state since its last restore.
     pub(crate) fn has_backup(&self) -> bool {
         let mark = disk::read_start(&self.disk(), Path::new("data/tidelog.backup"), 1024).unwrap_or_default();

@@ -336,7 +336,7 @@ async fn join_all(tasks: &mut JoinSet<()>) {
 }
 
 /// Returns the simulated time since the run on this thread began.
-pub fn elapsed() -> Duration {
+pub(super) fn elapsed() -> Duration {
     BEGUN.get().map_or(Duration::ZERO, |begun| begun.elapsed())
 }
 

@@ -52,7 +52,9 @@ pub(super) async fn source_topics(client: &Client, group: &str) -> Result<Vec<St
     };
     let partitions = client.share_group(group).await.map_err(|_| not_a_queue)?;
     if partitions.is_empty() {
-        return Err(ClientError::Invalid(format!("the share group {group} has not read any topic yet")));
+        let reason =
+            format!("the share group {group} has read no topic yet, or this user has no permission for its topics");
+        return Err(ClientError::Invalid(reason));
     }
     Ok(topics_of(&partitions))
 }

@@ -382,6 +382,12 @@ impl Link {
         self.is_deleted
     }
 
+    /// Returns true if the owner still has to answer a request to delete the queue, which it does after the deletion.
+    pub(super) fn awaits_deletion(&self) -> bool {
+        let deletes = |it: &Operation| matches!(it.kind, OperationKind::Request(Request::Delete { .. }, _));
+        self.session.is_some() && self.operations.values().any(deletes)
+    }
+
     /// Fails all operations and cancels all consumers, because the queue was deleted.
     pub(super) fn delete(&mut self, gateway: &Gateway) {
         (self.is_deleted, self.session) = (true, None);

@@ -202,7 +202,13 @@ impl Gateway {
     /// Cancels the consumers and operations of the queues that no longer exist.
     pub fn forget_deleted(&self) {
         let is_deleted = |queue: &QueueId| self.transport.owner_of(*queue) == Err(QueueError::Deleted);
-        self.queues().into_iter().filter(is_deleted).for_each(|queue| self.with_link(queue, |link| link.delete(self)));
+        for queue in self.queues().into_iter().filter(is_deleted) {
+            self.with_link(queue, |link| {
+                if !link.awaits_deletion() {
+                    link.delete(self);
+                }
+            });
+        }
     }
 
     /// Looks for missing owners, and fails operations that have timed out. Call it several times per second.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage};
 use controller::Rejection;
+use futures::FutureExt;
 use push_queue::{Options, Order, QueueError, QueueId, Reply, Request};
 use queue_spec::{Kind, QueueSpec};
 use security::Operation;
@@ -240,17 +241,15 @@ impl QueueClient {
             self.wait_for_mutation_quota().await;
         }
         let delete = async {
-            match self
-                .request(queue.id, Request::Delete { if_unused: condition.unused, if_empty: condition.empty })
-                .await
-            {
-                Ok(reply) => {
-                    self.client().log_change(|| format!("deleted queue {name}"));
-                    Ok(reply.ready)
-                }
-                Err(QueueError::Deleted) => Ok(0),
-                Err(error) => Err(ClientError::of_queue(name, error)),
-            }
+            let request = Request::Delete { if_unused: condition.unused, if_empty: condition.empty };
+            let ready = match self.request(queue.id, request).await {
+                Ok(reply) => reply.ready,
+                // Another client was faster, or the owner failed before its reply.
+                Err(QueueError::Deleted) => self.service.spread_to_present().map(|()| 0).await,
+                Err(error) => return Err(ClientError::of_queue(name, error)),
+            };
+            self.client().log_change(|| format!("deleted queue {name}"));
+            Ok(ready)
         };
         self.scope_of_queue(queue.id).confirmed(&self.service.backups, delete).await?
     }

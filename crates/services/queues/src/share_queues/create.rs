@@ -169,6 +169,12 @@ impl Queues {
         if existing.queue_source() != Some(&parts.source) {
             return Err(Rejection::invalid_request(parts.name_is_taken()).into());
         }
+        if parts.is_own_source && self.image().topic(&parts.source).is_none() {
+            let ShareParts { name, source, .. } = parts;
+            let reason =
+                format!("{name} exists, but its topic {source} was deleted: delete the queue, and create it again");
+            return Err(Rejection::invalid_request(reason).into());
+        }
         Ok(self.backups.confirm_image().await?)
     }
 }

@@ -33,8 +33,8 @@ impl Player<'_> {
                 return Ok(());
             }
             Operation::Deny(attempt, frozen_s) => self.deny(attempt, broker, Duration::from_secs(frozen_s)).await?,
-            Operation::Restart(how) => self.restart(std::slice::from_ref(node), how, |_| {}).await,
-            Operation::RestartAll(how) => self.restart(fleet.nodes(), how, |_| {}).await,
+            Operation::Restart(how) => self.restart(std::slice::from_ref(node), how, |_| {}).await?,
+            Operation::RestartAll(how) => self.restart(fleet.nodes(), how, |_| {}).await?,
             Operation::Freeze => {
                 node.pause();
                 sleep(Duration::from_secs(12)).await;
@@ -43,7 +43,7 @@ impl Player<'_> {
             Operation::LoseDisk => self.lose_disk().await?,
             Operation::Restore => {
                 until("backed up", async || fleet.nodes().iter().all(|node| node.has_backup())).await;
-                self.restart(fleet.nodes(), Down::Stop, Node::lose_disk).await;
+                self.restart(fleet.nodes(), Down::Stop, Node::lose_disk).await?;
             }
             Operation::Takeover(attempt) => self.take_over(attempt, node).await?,
             other => unreachable!("{other:?} is no fault"),
@@ -61,10 +61,15 @@ impl Player<'_> {
         Ok(())
     }
 
-    async fn restart(&self, nodes: &[Arc<Node>], how: Down, meanwhile: impl Fn(&Node)) {
+    async fn restart(&self, nodes: &[Arc<Node>], how: Down, meanwhile: impl Fn(&Node)) -> Result<(), Broken> {
         all_down(nodes, how).await;
         nodes.iter().for_each(|node| meanwhile(node));
-        assert!(start_all(&self.context, nodes, "in a step").await);
+        self.start_brokers(nodes).await
+    }
+
+    async fn start_brokers(&self, nodes: &[Arc<Node>]) -> Result<(), Broken> {
+        let are_up = start_all(&self.context, nodes, "in a step").await;
+        expect(are_up, Rule::ValidSucceeds, || format!("{:?}", self.context.world.findings()))
     }
 
     async fn wait_until_healthy(&self) {
@@ -96,7 +101,7 @@ impl Player<'_> {
         expect(answer.is_err(), Rule::DeniedIsDenied, || text.clone())?;
         // A thawed broker may close the connection instead, and a client that may see no queue finds none.
         let is_clear = DENIALS.iter().chain(&["no queue"]).any(|word| text.to_lowercase().contains(word));
-        expect(is_clear || !frozen.is_zero(), Rule::RefusalIsClear, || text)?;
+        expect(is_clear || !frozen.is_zero() || self.may_be_missing(), Rule::RefusalIsClear, || text)?;
         self.wait_until_healthy().await;
         self.valid(admin.end_denial().await).map(drop)
     }
@@ -106,7 +111,8 @@ impl Player<'_> {
         let topic = self.valid(at.client.topic(&at.topic()).await.map_err(Into::into))?;
         let Some(topic) = topic.filter(|topic| topic.partitions.len() == 1) else { return Ok(()) };
         let node = self.context.fleet.nodes()[topic.partitions[0].replicas[0].0 as usize - 1].clone();
-        self.restart(&[node], Down::Kill, Node::wipe).await;
+        node.stop_restoring();
+        self.restart(&[node], Down::Kill, Node::wipe).await?;
         let is_lost =
             async || status::fetch(&self.context).await.is_some_and(|it| it.lost_partitions().next().is_some());
         until("lost", is_lost).await;
@@ -119,7 +125,7 @@ impl Player<'_> {
         let (Attempt::Send(via) | Attempt::Take(via) | Attempt::Purge(via)) = attempt;
         let old = self.at(0).connected_by(via);
         let previous = node.replace_machine();
-        assert!(start_all(&self.context, std::slice::from_ref(node), "as a standby").await);
+        self.start_brokers(std::slice::from_ref(node)).await?;
         previous.process.resume();
         sleep(Duration::from_secs(3)).await;
         let answer = try_denied(&old, attempt).await;

@@ -1,7 +1,7 @@
 //! The operations that use Kafka's protocol: its producers and workers, and the commands of an administrator.
 
 use client::{OffsetAt, Producer, ProducerOptions, Record, Resource, SettingChange};
-use model::{Clock, ErrorCode};
+use model::ErrorCode;
 use record::{BatchView, Records};
 use security::{Acl, Operation, Permission, ResourceType};
 use setup::{Inputs, Seeding, Setup};
@@ -26,8 +26,7 @@ impl Protocols<'_> {
         let topic = self.client.topic_or_create(&self.topic()).await?;
         let mut producer = Producer::start(self.client.clone(), topic, ProducerOptions::default()).await?;
         let (key, value) = (Some(KEY.as_bytes()), Some(body.as_bytes()));
-        let timestamp = Some(self.context.world.clock.now_ms());
-        producer.send(Record { partition: None, timestamp, key, value, headers: &[] }).await?;
+        producer.send(Record { key, value, ..Record::default() }).await?;
         Ok(producer.flush().await.map(drop)?)
     }
 

@@ -1,7 +1,7 @@
 //! Plays random sequences of operations against one queue, through all protocols, and compares each answer with a
 //! [model](model::Model). A failure shrinks to a short plan, which belongs in [`cases`] once it is fixed.
 //!
-//! `QUEUE_SEEDS=0..10000` chooses the seeds.
+//! `QUEUE_SEEDS=0..10000` chooses the seeds. With `RUST_LOG`, the plans print their logs, and do not shrink.
 
 mod cases;
 mod faults;
@@ -9,8 +9,8 @@ mod kafka;
 mod model;
 mod plan;
 mod player;
-mod polls;
 mod protocols;
+mod scenarios;
 
 use std::ops::Range;
 
@@ -41,11 +41,12 @@ fn check_seeds(brokers: i32, default: Range<u64>) {
         let (from, to) = text.split_once("..").expect("QUEUE_SEEDS is a range such as 0..100");
         from.parse().unwrap()..to.parse().unwrap()
     });
+    let is_verbose = std::env::var_os("RUST_LOG").inspect(|_| crate::sim::print_log()).is_some();
     let mut failed = Vec::new();
     for seed in chosen.unwrap_or(default) {
         let plan = Plan::draw(seed, brokers);
         if let Err(failure) = player::play(&plan) {
-            let (plan, failure) = shrink(plan, failure);
+            let (plan, failure) = if is_verbose { (plan, failure) } else { shrink(plan, failure) };
             eprintln!("{failure}\n  {plan:?}");
             failed.push(seed);
         }

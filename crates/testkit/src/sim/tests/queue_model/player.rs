@@ -90,11 +90,15 @@ impl<'a> Player<'a> {
         Protocols::new(&self.context, broker, self.plan)
     }
 
-    /// Checks that a valid request has succeeded. Returns `None` if it has failed because an empty list does not exist.
+    /// Returns true for an empty list, which need not exist.
+    pub(super) fn may_be_missing(&self) -> bool {
+        self.plan.origin == Origin::List && !self.model.has_ready()
+    }
+
+    /// Checks that a valid request has succeeded. Returns `None` if it has failed, but the queue may be missing.
     pub(super) fn valid<T>(&self, answer: Answer<T>) -> Result<Option<T>, Broken> {
-        let may_be_missing = self.plan.origin == Origin::List && !self.model.has_ready();
         let error = answer.as_ref().err().map(ToString::to_string);
-        expect(answer.is_ok() || may_be_missing, Rule::ValidSucceeds, || error.unwrap_or_default())?;
+        expect(answer.is_ok() || self.may_be_missing(), Rule::ValidSucceeds, || error.unwrap_or_default())?;
         Ok(answer.ok())
     }
 
@@ -149,6 +153,8 @@ impl<'a> Player<'a> {
                 let start = [((at.topic(), 0), 0)].into();
                 self.replay(async { Ok(admin::move_group(&at.client, &at.group(), &start).await?) }).await?;
             }
+            // An empty list may be a plain topic, which these would make unfit for a list.
+            Operation::AddPartition | Operation::SetOnTopic(..) if self.may_be_missing() => {}
             // These three may be rejected. Otherwise they must not change the messages.
             Operation::DeleteGroup => drop(at.client.delete_group(&at.group()).await),
             Operation::AddPartition => drop(at.client.add_partitions(&at.topic(), 2).await),
@@ -164,7 +170,8 @@ impl<'a> Player<'a> {
             Operation::DeleteRecords => self.delete(at.delete_records()).await?,
             Operation::DeleteTopic => {
                 if at.client.delete_topic(&at.topic()).await.is_ok() {
-                    self.delete(async { Ok(()) }).await?;
+                    let is_left = self.plan.origin == Origin::Share; // it has more parts than this topic
+                    self.delete(async { if is_left { at.delete().await } else { Ok(()) } }).await?;
                     self.valid(at.create().await)?;
                 }
             }
@@ -186,7 +193,7 @@ impl<'a> Player<'a> {
 
     pub(super) async fn send(&mut self, at: &Protocols<'_>, via: Via) -> Result<(), Broken> {
         self.sent += 1;
-        let (since, may_be_missing) = (Instant::now(), self.plan.origin == Origin::List && !self.model.has_ready());
+        let (since, may_be_missing) = (Instant::now(), self.may_be_missing());
         let is_confirmed = self.valid(at.send(via, self.sent).await)?.is_some();
         self.model.sent(self.sent, is_confirmed, since);
         if may_be_missing && via == Via::Kafka {
@@ -283,7 +290,12 @@ impl<'a> Player<'a> {
     /// Runs a command that deletes all messages.
     pub(super) async fn delete(&mut self, command: impl Future<Output = Answer<()>>) -> Result<(), Broken> {
         self.valid(command.await)?;
-        self.model.delete_log();
+        // A list that was made from a plain topic leaves that topic behind.
+        if self.plan.origin == Origin::List {
+            self.model.purge()
+        } else {
+            self.model.delete_log()
+        }
         self.release_all(State::Finished).await;
         Ok(())
     }

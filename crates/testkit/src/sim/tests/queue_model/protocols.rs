@@ -82,7 +82,8 @@ pub(super) fn number_of(body: &[u8]) -> u64 {
 impl<'a> Protocols<'a> {
     pub(super) fn new(context: &Context, broker: usize, plan: &'a Plan) -> Self {
         let fleet = &context.fleet;
-        let options = Options { network: Some(Arc::new(Clients(fleet.clone()))), ..Options::default() };
+        let (network, clock) = (Arc::new(Clients(fleet.clone())), context.world.clock.clone());
+        let options = Options { network: Some(network), clock, ..Options::default() };
         let client = Client::new(vec![fleet.addresses()[broker].parse().unwrap()], options);
         Protocols {
             context: context.clone(),

@@ -1,4 +1,4 @@
-//! The cases that need several clients at once, which a plan does not have: the polls of SQS.
+//! The cases that a plan can't express, most of them because they need several clients at once.
 
 use std::time::Duration;
 
@@ -105,5 +105,20 @@ fn idle_workers_of_all_protocols_get_equal_shares() {
             }
         };
         assert_eq!(tokio::join!(join_all([Via::Sqs, Via::Redis, Via::Amqp].map(work)), send).0, [20; 3]);
+    });
+}
+
+#[test]
+fn a_deletion_returns_its_count_when_all_brokers_know_it() {
+    with_queue(3, &[], async |player| {
+        // The reply races with a task that runs every 100 ms.
+        for round in 0..50 {
+            let (at, other) = (player.at(round % 3), player.at((round + 1) % 3));
+            at.send(Via::Sqs, 1).await.unwrap();
+            sleep(Duration::from_millis(2 * round as u64)).await;
+            assert_eq!(at.amqp().await.unwrap().delete("jobs").await.unwrap(), 1, "{round}");
+            other.count(Via::Amqp).await.unwrap_err();
+            at.create().await.unwrap();
+        }
     });
 }
