@@ -391,3 +391,16 @@ fn a_topic_is_exported_and_compared_with_its_lowest_replica_count() {
     assert_eq!(run("apply -").input(file(1)).run(), "");
     assert!(error_of(run("apply -").input(file(3))).contains("the topic mixed has 1 replica;"));
 }
+
+#[test]
+fn an_export_names_the_settings_of_a_queue_that_it_omits() {
+    let broker = Ephemeral::start(&[]);
+    broker.tidelog("queue create jobs").run();
+    assert!(!broker.tidelog("export").run().contains("Omitted"));
+    broker.tidelog("config set group jobs share.isolation.level=read_committed").run();
+    broker.tidelog("topic alter jobs-messages --partitions 4").run();
+    let exported = broker.tidelog("export").run();
+    for omitted in ["group jobs: share.isolation.level=read_committed", "topic jobs-messages: 4 partitions"] {
+        assert!(exported.contains(&format!("# Omitted: settings of the queue's {omitted}\n")), "{exported}");
+    }
+}

@@ -213,7 +213,8 @@ def test_only_a_recognized_success_of_a_url_deletes_a_message():
     queue.set_queue_attributes(Attributes={"VisibilityTimeout": "2"})
     responses = {
         "timeout": ({}, b"Task timed out after 3.00 seconds"),
-        "header": ({"X-Amz-Function-Error": "Unhandled"}, b'{"errorMessage": "no"}'),
+        "header": ({"X-Amz-Function-Error": "Unhandled"}, b"{}"),
+        "nameless": ({}, b'{"errorType": "Error", "trace": []}'),
         "json": ({}, b"null"),
         "empty": ({}, b""),
     }
@@ -240,8 +241,8 @@ def test_only_a_recognized_success_of_a_url_deletes_a_message():
                 eventually(lambda: queue.counts() == [0, 0, 0])
             finally:
                 worker.terminate()
-    eventually(lambda: dead.counts() == [2, 0, 0])
-    assert sorted(dead.bodies()) == ["header", "timeout"]
+    eventually(lambda: dead.counts() == [3, 0, 0])
+    assert sorted(dead.bodies()) == ["header", "nameless", "timeout"]
 
 
 def test_a_command_that_cannot_start_uses_up_no_attempt():

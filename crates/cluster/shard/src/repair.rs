@@ -50,7 +50,7 @@ pub struct LostRecords {
     pub partition: i32,
     /// The offset after the last record that stays.
     pub kept_below: i64,
-    /// Known number of lost records, without those that coordinators wrote. Unreadable entries may have held more.
+    /// Known number of lost records. Unreadable entries may have held more.
     pub known_records: u64,
 }
 
@@ -191,7 +191,7 @@ fn read(log: &GroupLog, index: u64) -> io::Result<Entry> {
 /// The content of the lost entries that can be read.
 #[derive(Default)]
 struct LostContent {
-    /// The number of records of each partition. A coordinator's records do not count.
+    /// The number of records of each partition.
     records: BTreeMap<PartitionId, u64>,
     /// The names of the topics of which these entries open partitions.
     names: BTreeMap<TopicId, TopicName>,
@@ -207,7 +207,9 @@ impl LostContent {
             *self.records.entry(partition).or_default() += counts.sum::<u64>();
         };
         match entry::decode(&entry.payload) {
-            Ok((_, Command::Append(appends))) => appends.for_each(|(partition, batch)| count(partition, &batch)),
+            Ok((_, Command::Append(appends) | Command::AppendInTerm(_, appends))) => {
+                appends.for_each(|(partition, batch)| count(partition, &batch))
+            }
             Ok((_, Command::Copy(copies))) => copies.for_each(|(partition, _, batches)| count(partition, &batches)),
             Ok((_, Command::Open(open))) => {
                 for partition in open.partitions {

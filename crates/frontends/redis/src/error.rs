@@ -69,6 +69,7 @@ impl From<ClientError> for Error {
         };
         let effect = match error {
             Unavailable(queues::Unavailable::Stopping) => Effect::BrokerStops,
+            Unavailable(queues::Unavailable::NoBucket) => Effect::Reply,
             Unavailable(_) | LoginExpired | UserDeleted => Effect::Close,
             _ => Effect::Reply,
         };

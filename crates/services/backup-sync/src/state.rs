@@ -11,11 +11,16 @@ use backup::{Backup, BackupLocation, Heartbeat, Origin, Step};
 use model::Mutex;
 use node::Node;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
 use crate::uploads::{Failure, Uploads};
 
 /// The time between two steps with `remote.sync.ms=0` while no response waits.
 pub(crate) const IDLE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The time from the start of a successful step in which no standby takes over with `remote.sync.ms=0`. A standby waits for
+/// 15 periods after a heartbeat, and a step sends one unless the last is younger than 6.
+const EXCLUSIVE_TIME: Duration = IDLE_PERIOD.saturating_mul(8);
 
 /// The time after which a step that has not finished is reported.
 pub(crate) const MAX_STEP_TIME: Duration = Duration::from_secs(600);
@@ -38,6 +43,8 @@ pub(crate) struct Active {
     /// The start time of the last successful step: the bucket has all data written before then. 0 before the first
     /// step.
     pub(crate) uploaded_ms: AtomicI64,
+    /// The same time by the monotonic clock, or the broker's start.
+    pub(crate) uploaded_at: Mutex<Instant>,
     /// The journal position up to which the bucket has all data.
     pub(crate) uploaded_end: watch::Sender<u64>,
     pub(crate) last_step: Mutex<Step>,
@@ -73,6 +80,7 @@ impl BackupSync {
                 period,
                 started_ms: node.env.clock.now_ms(),
                 uploaded_ms: 0.into(),
+                uploaded_at: Mutex::new(Instant::now()),
                 uploaded_end: watch::Sender::new(0),
                 last_step: Mutex::default(),
                 is_awaited,
@@ -90,6 +98,11 @@ impl BackupSync {
     /// Returns true if changes are confirmed only when the bucket has them.
     pub fn are_awaited(&self) -> bool {
         self.active.as_ref().is_some_and(|active| active.is_awaited)
+    }
+
+    /// Returns true if changes wait for the bucket, and it has not been reached for so long that a standby may have taken over.
+    pub fn may_be_taken_over(&self) -> bool {
+        self.active.as_ref().is_some_and(|it| it.is_awaited && it.uploaded_at.lock().elapsed() >= EXCLUSIVE_TIME)
     }
 
     /// Returns the age of the backup: the time since the last successful step began, or since the broker started.

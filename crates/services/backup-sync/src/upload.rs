@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use backup::{Step, StepError};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::state::{Active, BackupSync};
 
@@ -37,7 +37,7 @@ impl BackupSync {
         let Some(active) = self.active.as_ref().filter(|_| !self.bucket_access.is_fenced()) else {
             return true;
         };
-        let now_ms = self.env.clock.now_ms();
+        let (now_ms, now) = (self.env.clock.now_ms(), Instant::now());
         let end = self.journal.end();
         let failure = match self.step(active, is_last).await {
             Ok(step) => {
@@ -49,6 +49,7 @@ impl BackupSync {
                 step.corrupt_files.difference(&last_step.corrupt_files).for_each(|file| self.request_repair_of(file));
                 *last_step = step;
                 active.uploaded_ms.store(now_ms, Ordering::Release);
+                *active.uploaded_at.lock() = now;
                 active.uploaded_end.send_replace(end);
                 None
             }

@@ -13,10 +13,15 @@ pub(crate) fn log_epoch(partition: &LedPartition) -> Option<i32> {
 
 /// Returns the offset from which a state can't know the records that the log has now.
 pub(crate) fn known_end(partition: &LedPartition, state: &ShareState) -> i64 {
+    let is_of_administrator = state.log_epoch.is_none() && state.state_epoch > 0; // who may set any offset
+    if is_of_administrator { i64::MAX } else { end_of(partition, state.log_epoch) }
+}
+
+/// Returns the end of the records that the log still has from the time when it had this [`log_epoch`].
+pub(crate) fn end_of(partition: &LedPartition, log_epoch: Option<i32>) -> i64 {
     let log_end = partition.log.log_end(); // read first, since a later epoch may begin meanwhile
-    match state.log_epoch.map(|epoch| partition.log.end_offset_for_epoch(epoch)) {
+    match log_epoch.map(|epoch| partition.log.end_offset_for_epoch(epoch)) {
         Some((_, end @ 0..)) => end,
-        None if state.state_epoch > 0 => i64::MAX, // an administrator may set any offset
         _ => log_end,
     }
 }

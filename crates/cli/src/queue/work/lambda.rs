@@ -179,7 +179,7 @@ fn successes<'a>(messages: &'a [Value], output: &[u8]) -> Result<Vec<&'a Value>,
     let response: Value =
         serde_json::from_str(&output).or_else(|_| serde_json::from_str(last_line)).unwrap_or_default();
     // Lambda's runtime emulator answers an exception with the status 200.
-    if response.get("errorType").is_some() && response.get("errorMessage").is_some() {
+    if !response["errorType"].is_null() || !response["errorMessage"].is_null() {
         return Err("the handler has raised an error");
     }
     let failures = match response.get("batchItemFailures") {

@@ -205,7 +205,10 @@ impl Existing {
             _ => name.starts_with("queue."),
         };
         let unusual = self.settings.iter().filter(|(name, value)| !is_usual(name, value));
-        let unusual: Vec<String> = unusual.map(|(name, value)| format!("{name}={value}")).collect();
+        let mut unusual: Vec<String> = unusual.map(|(name, value)| format!("{name}={value}")).collect();
+        if self.topic.partitions.len() > 1 && !self.settings.contains_key(QUEUE_SOURCE) {
+            unusual.push(format!("{} partitions", self.topic.partitions.len()));
+        }
         (!unusual.is_empty())
             .then(|| format!("settings of the queue's topic {}: {}", self.topic.name, unusual.join(", ")))
     }

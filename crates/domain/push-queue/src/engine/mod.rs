@@ -80,6 +80,8 @@ pub struct Queue {
     saving: Saving,
     /// The messages below this offset may have been delivered by an earlier owner.
     inherited_to: i64,
+    /// See [`Stored::known_end`].
+    known_end: i64,
     /// The offset before which the log may have deduplication ids that this owner does not know.
     unknown_ids_end: i64,
     /// True after a failed append, whose messages may be in the log all the same, until that offset covers them.
@@ -163,6 +165,8 @@ pub struct Stored {
     pub horizon: i64,
     /// The offset after the last message that can be read.
     pub log_end: i64,
+    /// No earlier owner has delivered a message from this offset on. A gateway that holds one there has a lost one.
+    pub known_end: i64,
     /// Returns true for a message of the log that a gateway has published.
     pub is_from_gateway: fn(&Message) -> bool,
 }
@@ -257,14 +261,21 @@ impl Queue {
     /// [`Queue::take_finished`] returns them.
     pub fn temporary(options: Options, now_ms: i64) -> Self {
         let progress = Progress::new(0);
-        let empty =
-            Stored { id: QueueId(0), created_ms: now_ms, progress, horizon: 0, log_end: 0, is_from_gateway: |_| true };
+        let empty = Stored {
+            id: QueueId(0),
+            created_ms: now_ms,
+            progress,
+            horizon: 0,
+            log_end: 0,
+            known_end: 0,
+            is_from_gateway: |_| true,
+        };
         Queue { is_stored: false, ..Queue::stored(options, empty, BTreeSet::new(), now_ms) }
     }
 
     /// Creates a queue on a log. The caller must send [`Event::Recover`] to all `gateways`.
     pub fn stored(options: Options, stored: Stored, gateways: BTreeSet<BrokerId>, now_ms: i64) -> Self {
-        let Stored { id, created_ms, progress, horizon, log_end, is_from_gateway } = stored;
+        let Stored { id, created_ms, progress, horizon, log_end, known_end, is_from_gateway } = stored;
         Queue {
             id,
             created_ms,
@@ -273,6 +284,7 @@ impl Queue {
             finished: Vec::new(),
             saving: Saving::new(horizon),
             inherited_to: horizon.min(log_end),
+            known_end,
             unknown_ids_end: log_end,
             may_miss_ids: false,
             read_to: progress.next_unfinished(0),

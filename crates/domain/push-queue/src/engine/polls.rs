@@ -77,6 +77,12 @@ impl Queue {
             self.polls.current = Some(Poll { request: LeaseRequest { max_messages: 0, ..request }, ..poll });
             return;
         }
+        // The client has given up on an earlier poll with the attempt that it names.
+        if request.attempt != request.token
+            && let Some(earlier) = self.polls.waiting.values().find(|it| it.request.attempt == request.attempt)
+        {
+            self.withdraw(earlier.request.token);
+        }
         let mut until_ms = now_ms + request.wait_ms;
         if request.wait_ms > 10 * WAIT_STEP_MS {
             until_ms += (-until_ms).rem_euclid(WAIT_STEP_MS);

@@ -103,9 +103,11 @@ impl Queue {
         }
     }
 
-    /// Makes a snapshot due, even if nothing has changed.
+    /// Takes a snapshot even if nothing has changed, and delivers nothing before it is stored.
     pub fn request_snapshot(&mut self) {
+        self.saving.stored_horizon = 0;
         self.saving.note_change();
+        self.saving.hurry();
     }
 
     /// Returns the time at which [`Queue::take_snapshot`] will return one.

@@ -67,7 +67,7 @@ impl Queue {
                 Some((holder, _)) if *holder == gateway => {}
                 // Its acknowledgement was saved, or an administrator has moved the queue past it.
                 None if !self.progress.is_unfinished(offset) => {}
-                None if self.is_recovering() && offset < self.log_end => {
+                None if self.is_recovering() && offset < self.log_end.min(self.known_end) => {
                     self.progress.leases.stop(offset); // it has ended, or no gateway could hold the message
                     self.held.insert(offset, (gateway, None));
                 }

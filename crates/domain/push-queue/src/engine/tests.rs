@@ -58,7 +58,8 @@ impl Fixture {
         let ((end, horizon), log_end) = (self.snapshot, self.log.len() as i64);
         let progress = Progress::restore(end, &Vec::from_iter(self.blocks.clone())).unwrap();
         let is_from_gateway = |message: &Message| message.key().is_empty();
-        let stored = Stored { id: QueueId(1), created_ms: 0, progress, horizon, log_end, is_from_gateway };
+        let stored =
+            Stored { id: QueueId(1), created_ms: 0, progress, horizon, log_end, known_end: log_end, is_from_gateway };
         self.queue = Queue::stored(self.options.clone(), stored, GATEWAYS.into(), self.now_ms);
     }
 

@@ -109,8 +109,8 @@ impl<'a> Import<'a> {
             file.permissions.retain(|permission| permission.user != GUEST);
         }
         self.warnings.push(format!(
-            "the user '{GUEST}' was skipped, because RabbitMQ accepts it only from its own machine; if programs need \
-             it, run `tidelog user add {GUEST}`, and import again for its permissions"
+            "the user '{GUEST}' was skipped, because by default RabbitMQ accepts it only from its own machine; if \
+             programs need it, run `tidelog user add {GUEST}`, and import again for its permissions"
         ));
     }
 

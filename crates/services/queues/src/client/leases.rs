@@ -38,6 +38,7 @@ impl QueueClient {
     /// broker ends its wait without messages.
     pub async fn lease(&self, from: &Readable, poll: Poll<'_>) -> Result<Vec<Leased>, ClientError> {
         self.wait_for_quota(Traffic::Received).await?;
+        let lease = self.service.refresh_topology().await?;
         self.check_readable(from)?;
         self.check_has_leases()?;
         let queue = from.queue();
@@ -53,17 +54,21 @@ impl QueueClient {
             wait_ms: poll.wait_ms,
         };
         let mut unanswered = Unanswered { client: self, queue: queue.id, token: Some(token) };
+        // After a pause, the owner may have dropped the poll, and the client may have lost its permission.
+        let check_lease = || self.service.check_lease(lease);
         let mut unavailable = self.service.push.unavailable.subscribe();
         let reply = tokio::select! {
             biased;
             reply = self.request(queue.id, Request::Lease(request)) => reply,
-            Ok(reason) = unavailable.wait_for(Option::is_some), if poll.wait_ms > 0 => return match *reason {
-                Some(Unavailable::Stopping) | None => Ok(Vec::new()),
-                Some(reason) => Err(reason.into()),
+            Ok(reason) = unavailable.wait_for(|it| it.is_some() || check_lease().is_err()), if poll.wait_ms > 0 => return match *reason {
+                // A named attempt may have leases, which only its repetition gets.
+                Some(Unavailable::Stopping) if poll.attempt.is_none() => Ok(Vec::new()),
+                reason => Err(reason.unwrap_or(Unavailable::Isolated).into()),
             },
         };
         let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
         // The permission may have ended during the wait.
+        check_lease()?;
         self.check_readable(from)?;
         self.check_room_for(&reply).map_err(|error| ClientError::of_queue(&queue.name, error))?;
         scope.confirmed(&self.service.backups, async {}).await?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_routing::Name;
-use controller::{ClusterImage, TopicImage};
+use controller::{ClusterImage, Rejection, TopicImage};
 use model::Verdict;
 use node::is_queue;
 use push_queue::{End, Group, Message, Pending, QueueError, QueueId, Reply, Request, Selected, Selection};
@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use super::error::ClientError;
 use super::queues::Queue;
+use super::queues::rejected;
 use super::quotas::Traffic;
 use super::receive::Readable;
 use super::{Notices, QueueClient};
@@ -81,13 +82,31 @@ impl QueueClient {
         }
     }
 
-    /// Returns true if a missing list has a plain topic, and the client may create it. A Kafka producer creates such a topic
-    /// if it writes before the first push, or after an idle list was deleted.
+    /// Returns true if a missing list has a [plain topic](plain_topic), and the client may create the list.
     pub(super) fn may_adopt(&self, image: &ClusterImage, name: &Name) -> bool {
-        let is_plain = |topic: &TopicImage| !is_queue(topic) && image.topology().queue_of_topic(topic.id).is_none();
-        let may_create = |topic: &TopicImage| self.client().permissions(image).may_create_topic(topic.name.as_str());
-        image.topology().queue(name).is_none()
-            && image.topic(name.topic_name().as_str()).is_some_and(|topic| is_plain(topic) && may_create(topic))
+        plain_topic(image, name).is_some_and(|it| self.client().permissions(image).may_create_topic(it.name.as_str()))
+    }
+
+    /// Returns true if a missing list has a plain topic with records.
+    async fn has_plain_records(&self, name: &Name) -> Result<bool, ClientError> {
+        let Some(topic) = plain_topic(&self.service.image(), name).map(|it| it.name.clone()) else { return Ok(false) };
+        let bounds = Box::pin(self.service.log_bounds(topic.as_str())).await.map_err(rejected(name))?;
+        Ok(bounds.iter().any(|(_, offsets)| !offsets.is_empty()))
+    }
+
+    /// Creates a missing list if it may have messages, for a command that removes some.
+    async fn adopt(&self, name: &Name) -> Result<(), ClientError> {
+        if self.has_plain_records(name).await? { self.create_list(name, None).await } else { Ok(()) }
+    }
+
+    /// Checks that a missing list may be called empty, for a command that must not change a topic.
+    async fn check_is_empty(&self, name: &Name) -> Result<(), ClientError> {
+        let reason = "it is a topic with records, and becomes a list with the first push or pop";
+        if self.has_plain_records(name).await? {
+            Err(rejected(name)(Rejection::invalid_request(reason)))
+        } else {
+            Ok(())
+        }
     }
 
     async fn create_list(&self, name: &Name, empty_timeout_ms: Option<i64>) -> Result<(), ClientError> {
@@ -144,7 +163,9 @@ impl QueueClient {
 
     /// Returns the number of a list's ready messages. That does not count as a use.
     pub async fn length(&self, name: &Name) -> Result<u64, ClientError> {
-        let Some(queue) = self.list(name, Operation::Describe)? else { return Ok(0) };
+        let Some(queue) = self.list(name, Operation::Describe)? else {
+            return self.check_is_empty(name).await.map(|()| 0);
+        };
         Ok(self.ask(&queue, Request::Count { is_use: false }).await?.ready)
     }
 
@@ -153,6 +174,7 @@ impl QueueClient {
         names.iter().try_for_each(|name| self.list(name, Operation::Read).map(drop))?; // a denial changes none
         let mut cleared = 0;
         for name in names {
+            self.adopt(name).await?;
             match self.purge_by(name, Request::Clear).await {
                 Err(ClientError::NoQueue(_)) => {}
                 purged => cleared += purged?.min(1),
@@ -167,7 +189,15 @@ impl QueueClient {
     }
 
     async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
-        let Some(from) = self.readable_list(name)? else { return Ok(None) };
+        let mut from = self.readable_list(name)?;
+        if from.is_none() {
+            match selection {
+                Selection::Range { .. } => self.check_is_empty(name).await?,
+                _ => self.adopt(name).await?,
+            }
+            from = self.readable_list(name)?;
+        }
+        let Some(from) = from else { return Ok(None) };
         let reply = self.ask(from.queue(), Request::Select(selection)).await?;
         let room = self.check_room_for(&reply).map_err(|error| ClientError::Queue(name.clone(), error));
         let bytes = reply.message_bytes();
@@ -204,4 +234,12 @@ impl QueueClient {
             queue => queue.map(Some),
         }
     }
+}
+
+/// Returns the topic of a missing list. A Kafka producer creates it if it writes before the first push, or after an idle list
+/// was deleted.
+fn plain_topic<'a>(image: &'a ClusterImage, name: &Name) -> Option<&'a TopicImage> {
+    let topic = image.topic(name.topic_name().as_str())?;
+    let is_plain = !is_queue(topic) && image.topology().queue_of_topic(topic.id).is_none();
+    (is_plain && image.topology().queue(name).is_none()).then_some(topic)
 }

@@ -293,6 +293,6 @@ impl QueueClient {
     }
 }
 
-fn rejected(name: &Name) -> impl FnOnce(Rejection) -> ClientError {
+pub(super) fn rejected(name: &Name) -> impl FnOnce(Rejection) -> ClientError {
     |rejection| ClientError::Rejected(name.clone(), rejection)
 }

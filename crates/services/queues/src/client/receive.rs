@@ -142,7 +142,7 @@ impl QueueClient {
         let Readable { queue, connection, permitted_version } = readable;
         assert_eq!(*connection, self.peer.connection, "a permission covers only its own client");
         self.check_lease()?;
-        self.service.check_fence()?;
+        self.service.check_may_deliver()?;
         if self.client().may_do_everything() {
             return Ok(());
         }

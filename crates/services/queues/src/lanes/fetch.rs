@@ -123,7 +123,7 @@ impl Queues {
                 if !names.iter().all(|name| self.partitions.may_read(reader, &image, name)) {
                     return Part::Lane(Err(ErrorCode::TopicAuthorizationFailed));
                 }
-                if self.check_fence().is_err() {
+                if self.check_may_deliver().is_err() {
                     return Part::Lane(Err(ErrorCode::KafkaStorageError));
                 }
                 Part::Lane(self.lane(PartitionId { topic: topic.id, index: requested.key.partition }))

@@ -2,7 +2,9 @@
 //! the source. The format is stored on disk, so it must not change.
 //!
 //! Each record refers to a record of the source topic by topic id (16 bytes), partition (4 bytes) and offset (8 bytes),
-//! big-endian. The first record of a batch also has a key: the consumer's fetch offset in the lane (8 bytes). All
+//! big-endian. The source's last leader epoch follows (4 bytes), unless an earlier version wrote the record.
+//!
+//! The first record of a batch also has a key: the consumer's fetch offset in the lane (8 bytes). All
 //! records that were delivered earlier at or after that offset have been released. That record also has the header
 //! `client`: the CRC-32 of the consumer's client id (4 bytes). Earlier versions wrote no header.
 
@@ -38,15 +40,16 @@ impl ClientTag {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Reference {
     pub(crate) partition: PartitionId,
-    pub(super) offset: i64,
+    pub(crate) offset: i64,
+    /// The [epoch of the log](crate::lost_offsets) when the record was taken.
+    pub(crate) log_epoch: Option<i32>,
 }
 
 impl Reference {
-    pub(super) fn encode(&self) -> [u8; 28] {
-        let mut bytes = [0; 28];
-        bytes[..16].copy_from_slice(self.partition.topic.0.as_bytes());
-        bytes[16..20].copy_from_slice(&self.partition.index.to_be_bytes());
-        bytes[20..].copy_from_slice(&self.offset.to_be_bytes());
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let Reference { partition: PartitionId { topic, index }, offset, log_epoch } = self;
+        let mut bytes = [&topic.0.as_bytes()[..], &index.to_be_bytes(), &offset.to_be_bytes()].concat();
+        bytes.extend(log_epoch.iter().flat_map(|epoch| epoch.to_be_bytes()));
         bytes
     }
 
@@ -55,7 +58,9 @@ impl Reference {
         let (index, rest) = rest.split_first_chunk::<4>()?;
         let partition =
             PartitionId { topic: TopicId(uuid::Uuid::from_bytes(*topic)), index: i32::from_be_bytes(*index) };
-        Some(Reference { partition, offset: i64::from_be_bytes(*rest.first_chunk::<8>()?) })
+        let (offset, rest) = rest.split_first_chunk::<8>()?;
+        let log_epoch = rest.first_chunk().copied().map(i32::from_be_bytes);
+        Some(Reference { partition, offset: i64::from_be_bytes(*offset), log_epoch })
     }
 }
 
@@ -66,8 +71,9 @@ mod tests {
     #[test]
     fn a_reference_survives_its_encoding() {
         let partition = PartitionId { topic: TopicId(uuid::Uuid::from_u128(7 << 80 | 9)), index: 3 };
-        let reference = Reference { partition, offset: 1 << 40 };
+        let reference = Reference { partition, offset: 1 << 40, log_epoch: Some(5) };
         assert_eq!(Reference::decode(&reference.encode()), Some(reference));
+        assert_eq!(Reference::decode(&reference.encode()[..28]), Some(Reference { log_epoch: None, ..reference }));
         assert_eq!(Reference::decode(&reference.encode()[..27]), None);
     }
 }

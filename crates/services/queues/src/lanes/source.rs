@@ -2,6 +2,7 @@
 //! another topic, the source. The leaders of the source topic, which may be other brokers, lock records for the lane.
 
 use std::collections::BTreeMap;
+use std::iter::{repeat, zip};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,6 +52,9 @@ pub(crate) enum Order {
         /// Earlier versions do not send it.
         #[serde(default)]
         generation: Option<Generation>,
+        /// The [`Reference::log_epoch`] of each record. Earlier versions do not send them.
+        #[serde(default)]
+        log_epochs: Vec<Option<i32>>,
     },
     Renew {
         queue: String,
@@ -165,8 +169,7 @@ impl Queues {
         verdict: Verdict,
         generation: Option<Generation>,
     ) -> Result<(), ErrorCode> {
-        let records = records.iter().map(|record| (record.partition, record.offset));
-        let ByLeader { led, leaderless } = self.by_leader(records, |(partition, _)| *partition);
+        let ByLeader { led, leaderless } = self.by_leader(records.iter(), |record| record.partition);
         // Records of a deleted topic need no verdict.
         if leaderless.iter().any(|(_, reason)| *reason != ErrorCode::UnknownTopicId) {
             return Err(ErrorCode::LeaderNotAvailable);
@@ -174,7 +177,8 @@ impl Queues {
         let orders = led.into_iter().map(|(leader, records)| {
             let queue = queue.to_owned();
             let member = member.to_owned();
-            self.send_order(leader, Order::Settle { queue, member, records, verdict, generation })
+            let (records, log_epochs) = records.iter().map(|it| ((it.partition, it.offset), it.log_epoch)).unzip();
+            self.send_order(leader, Order::Settle { queue, member, records, verdict, generation, log_epochs })
         });
         join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
     }
@@ -222,7 +226,9 @@ impl Queues {
                 let messages = self.take_local(&member, partitions, most, worker, saves_counts).await?;
                 if saves_counts { self.save_counts(&member, messages).await } else { Ok(messages) }
             }
-            Order::Settle { queue, member, records, verdict, generation } => {
+            Order::Settle { queue, member, records, verdict, generation, log_epochs } => {
+                let reference = |((partition, offset), log_epoch)| Reference { partition, offset, log_epoch };
+                let records = zip(records, log_epochs.into_iter().chain(repeat(None))).map(reference).collect();
                 let member = Member { group: queue.into(), id: member.into() };
                 self.settle_local(&member, records, verdict, generation).await.map(|()| Vec::new())
             }

@@ -39,6 +39,9 @@ pub(crate) struct Message {
     /// The group's state epoch in the partition. Earlier versions do not send it.
     #[serde(default)]
     pub(crate) state_epoch: Option<i32>,
+    /// See [`Reference::log_epoch`]. Earlier versions do not send it.
+    #[serde(default)]
+    log_epoch: Option<i32>,
 }
 
 impl Message {
@@ -51,7 +54,7 @@ impl Message {
     }
 
     pub(crate) fn reference(&self) -> Reference {
-        Reference { partition: self.partition, offset: self.offset }
+        Reference { partition: self.partition, offset: self.offset, log_epoch: self.log_epoch }
     }
 }
 
@@ -113,7 +116,8 @@ impl Queues {
                 messages.extend(decoded.messages);
                 for (offsets, verdict) in [(&decoded.gaps, Verdict::Gap), (&decoded.corrupt, Verdict::Undelivered)] {
                     if !offsets.is_empty() {
-                        let records = offsets.iter().map(|offset| (partition, *offset)).collect();
+                        let records =
+                            offsets.iter().map(|&offset| Reference { partition, offset, log_epoch: None }).collect();
                         self.settle_local(member, records, verdict, None).await?;
                     }
                 }
@@ -142,7 +146,7 @@ impl Queues {
         let settings = &settings;
         let save = |id| async move { self.share_partition(&member.group, id, settings).await?.save_counts(self).await };
         if let Err(error) = try_join_all(partitions.into_iter().map(save)).await {
-            let records = messages.iter().map(|message| (message.partition, message.offset)).collect();
+            let records = messages.iter().map(Message::reference).collect();
             self.settle_local(member, records, Verdict::Undelivered, None).await?;
             return Err(error);
         }
@@ -169,7 +173,7 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
     for batch in copies.iter().flat_map(|bytes| BatchView::all(bytes)) {
         let after_batch = acquired.split_off(&(batch.head().last_offset() + 1));
         let mut in_batch = std::mem::replace(&mut acquired, after_batch);
-        match decode_batch(partition, taken.state_epoch, &batch, &mut in_batch) {
+        match decode_batch(partition, taken, &batch, &mut in_batch) {
             Ok(messages) => {
                 decoded.messages.extend(messages);
                 decoded.gaps.extend(in_batch.into_keys());
@@ -188,7 +192,7 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
 /// corruption.
 fn decode_batch(
     partition: PartitionId,
-    state_epoch: i32,
+    taken: &Taken,
     batch: &BatchView<'_>,
     acquired: &mut BTreeMap<i64, i16>,
 ) -> Result<Vec<Message>, BatchError> {
@@ -206,7 +210,8 @@ fn decode_batch(
             key: record.key.map(<[u8]>::to_vec),
             value: record.value.map(<[u8]>::to_vec),
             headers: record.headers.iter().map(header).collect(),
-            state_epoch: Some(state_epoch),
+            state_epoch: Some(taken.state_epoch),
+            log_epoch: taken.log_epoch,
         });
     }
     Ok(messages)

@@ -116,6 +116,9 @@ pub enum Unavailable {
     /// A standby has taken over, and hands out the same messages.
     #[error("another broker has taken over this one's backup, so this one serves no queues; connect to that broker")]
     Fenced,
+    /// A standby may have taken over without this broker's knowledge. This ends only receives.
+    #[error("this broker can't reach its bucket, so a standby may have taken over; see `tidelog cluster status`")]
+    NoBucket,
     /// The broker stops.
     #[error("broker forced connection closure with reason 'shutdown'")]
     Stopping,

@@ -154,12 +154,10 @@ impl Owner {
                     progress,
                     horizon,
                     log_end: led.log.log_end(),
+                    known_end: stored.known_end,
                     is_from_gateway: is_from_broker,
                 };
-                let mut queue = Queue::stored(options, state, gateways, now_ms);
-                if stored.state.log_epoch.is_none() {
-                    queue.request_snapshot(); // also lets tools find the share group of a new queue
-                }
+                let queue = Queue::stored(options, state, gateways, now_ms);
                 owned.stored_start.store(stored.state.start_offset.max(0), Ordering::Relaxed);
                 (queue, Backing::Log(Log { led, changes, progress: stored }))
             }
@@ -193,6 +191,11 @@ impl Owner {
         loop {
             let now_ms = self.service.env.stable_clock.now_ms();
             self.update_definition(now_ms);
+            // The next owner trusts holds only up to the stored epoch. This also lets tools find the group of a new queue.
+            if self.messages.log().is_some_and(|log| log.progress.state.log_epoch != lost_offsets::log_epoch(&log.led))
+            {
+                self.queue.request_snapshot();
+            }
             received.drain(..).for_each(|input| self.take(input, now_ms));
             received.shrink_to(64);
             if self.must_end || self.messages.log().is_some_and(|log| !log.led.holds(&self.service)) {

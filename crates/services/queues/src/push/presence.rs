@@ -37,9 +37,15 @@ impl Queues {
         });
     }
 
-    /// Returns an error if this broker must hand out no messages, because its standby does that now.
+    /// Returns an error if a standby has taken over.
     pub(crate) fn check_fence(&self) -> Result<(), Unavailable> {
         self.backups.check_fence().map_err(|_| Unavailable::Fenced)
+    }
+
+    /// Returns an error if this broker must hand out no messages, because its standby may do that now.
+    pub(crate) fn check_may_deliver(&self) -> Result<(), Unavailable> {
+        self.check_fence()?;
+        if self.backups.may_be_taken_over() { Err(Unavailable::NoBucket) } else { Ok(()) }
     }
 
     /// After a long pause, this broker may have missed changes, and the silence of the others means nothing.

@@ -19,6 +19,8 @@ use crate::service::Queues;
 pub(super) struct StoredProgress {
     key: ShareKey,
     pub(super) state: ShareState,
+    /// The [end of the records](lost_offsets::known_end) that the state knew when it was read.
+    pub(super) known_end: i64,
 }
 
 impl StoredProgress {
@@ -42,7 +44,7 @@ impl StoredProgress {
             lost_offsets::warn(led, &key.group, known_end);
             (state.start_offset, state.log_epoch) = (start.min(known_end), None);
         }
-        Ok((StoredProgress { key, state }, progress, horizon))
+        Ok((StoredProgress { key, state, known_end }, progress, horizon))
     }
 
     /// Writes a snapshot, and returns what is stored then. After [`ErrorCode::NotLeaderOrFollower`], the queue must be
@@ -69,7 +71,7 @@ impl StoredProgress {
         let stored = service.write_share_blocks(&self.key, &state, blocks).await?;
         stored
             .is_some_and(|stored| state.is_stored_as(&stored))
-            .then(|| StoredProgress { key: self.key.clone(), state })
+            .then(|| StoredProgress { key: self.key.clone(), state, ..*self })
             .ok_or(ErrorCode::NotLeaderOrFollower)
     }
 }

@@ -84,9 +84,11 @@ impl Queues {
         let mut starts = self.start_offsets(parts).await?;
 
         self.prepare_dead_letters(client, dead_letters).await?;
+        let mut begin: fn(_) -> GroupChange = GroupChange::Reset;
         if let Some(own) = own_source {
             if let Some(existing) = self.create_unless_taken(client, own).await? {
                 check_source(parts, &existing)?;
+                begin = GroupChange::Resume; // perhaps only the topic for workers was deleted
             }
             starts = self.start_offsets(parts).await?;
         }
@@ -96,7 +98,7 @@ impl Queues {
         if let Some(existing) = self.metadata.current_image().await?.topic(name) {
             return Ok(Prepared::Taken(existing.clone()));
         }
-        self.change_new_group(parts, GroupChange::Reset(starts.clone())).await?;
+        self.change_new_group(parts, begin(starts.clone())).await?;
         starts.iter().for_each(|start| self.log_reset(client, name, *start));
         Ok(Prepared::Ready(for_workers))
     }
@@ -151,8 +153,7 @@ impl Queues {
 
     /// Returns the offsets at which the group begins. There are none while the source does not exist.
     async fn start_offsets(&self, parts: &ShareParts) -> Result<Vec<(PartitionId, i64)>, Rejection> {
-        let ask = |partitions: Vec<PartitionId>| async move { self.partitions.log_bounds(&partitions).await };
-        let bounds = self.ask_all_leaders(&parts.source, ask).await?.into_iter();
+        let bounds = self.log_bounds(&parts.source).await?.into_iter();
         Ok(bounds.map(|(id, offsets)| (id, if parts.from_beginning { offsets.start } else { offsets.end })).collect())
     }
 

@@ -33,6 +33,8 @@ pub(super) enum GroupChange {
     /// Changes nothing, and allows members that subscribe only to these topics.
     CheckSubscriptions(Vec<String>),
     Reset(Vec<(PartitionId, i64)>),
+    /// Resets only the partitions in which the group has no progress.
+    Resume(Vec<(PartitionId, i64)>),
     Delete,
 }
 
@@ -48,6 +50,11 @@ impl PeerRequest for ChangeGroup {
                 GroupChange::Check => service.idle_share_group_exists(&group).await.map(drop),
                 GroupChange::CheckSubscriptions(topics) => service.check_subscriptions(&group, &topics).await,
                 GroupChange::Reset(starts) => service.reset_share_states(&group, starts).await,
+                GroupChange::Resume(mut starts) => {
+                    let states = service.share_states(&group).await?;
+                    starts.retain(|(id, _)| !states.iter().any(|(of, state)| of == id && state.start_offset >= 0));
+                    service.reset_share_states(&group, starts).await
+                }
                 GroupChange::Delete => {
                     service.controller.refresh().await?;
                     service.groups.check_not_part_of_queue(&group)?;

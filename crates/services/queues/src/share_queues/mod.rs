@@ -19,6 +19,7 @@ pub(crate) mod group;
 pub(crate) mod lock;
 mod steps;
 
+use std::ops::Range;
 use std::time::Duration;
 
 use controller::Rejection;
@@ -44,6 +45,11 @@ impl Queues {
         let answers = ask(partitions).await;
         let is_complete = answers.len() == count;
         (answers, is_complete)
+    }
+
+    /// Returns the offsets of each partition of a topic.
+    pub(crate) async fn log_bounds(&self, topic: &str) -> Result<Vec<(PartitionId, Range<i64>)>, Rejection> {
+        self.ask_all_leaders(topic, |ids| async move { self.partitions.log_bounds(&ids).await }).await
     }
 
     /// Repeats [`Self::ask_leaders`] until all of them have answered.

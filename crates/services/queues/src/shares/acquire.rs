@@ -20,6 +20,7 @@ use partitions::RemoteRequest;
 use record::{BatchHeader, HEADER_BYTES};
 use share::{Acquired, Acquirer, InFlight};
 
+use crate::lost_offsets;
 use crate::service::Queues;
 use crate::shares::partition::SharePartition;
 use crate::shares::read_ahead::AHEAD_BYTES;
@@ -34,6 +35,8 @@ pub struct Taken {
     pub acquired: Vec<Acquired>,
     /// The group's state epoch in the partition.
     pub state_epoch: i32,
+    /// The leader epoch of the log's last record.
+    pub log_epoch: Option<i32>,
     /// The reason why other records could not be read.
     pub unreadable: Option<LogError>,
     /// True if the next records are on their way from the bucket.
@@ -51,7 +54,7 @@ impl SharePartition {
         whole_batches: bool,
         settings: &ShareSettings,
     ) -> (Acquirer, Result<Taken, ErrorCode>) {
-        if service.check_fence().is_err() {
+        if service.check_may_deliver().is_err() {
             return (to, Err(ErrorCode::KafkaStorageError));
         }
         self.flight().records.forget_before(self.partition.log.log_start());
@@ -80,7 +83,8 @@ impl SharePartition {
                     Some(error) => drop(report(error)),
                     None => service.partitions.failed_reads.remove(self.partition.id, from),
                 }
-                (to, Ok(Taken { state_epoch: self.state_epoch, ..taken }))
+                let log_epoch = lost_offsets::log_epoch(&self.partition);
+                (to, Ok(Taken { state_epoch: self.state_epoch, log_epoch, ..taken }))
             }
             // Retention or DeleteRecords has removed the records a moment ago.
             Err(LogError::OffsetOutOfRange { .. }) => (to, Ok(Taken::default())),

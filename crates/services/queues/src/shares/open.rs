@@ -8,6 +8,8 @@ use model::{ErrorCode, PartitionId, TopicId, Verdict};
 use serde::{Deserialize, Serialize};
 use share::ShareKey;
 
+use crate::lanes::reference::Reference;
+use crate::lost_offsets;
 use crate::service::Queues;
 use crate::shares::partition::SharePartition;
 use crate::shares::sessions::Member;
@@ -49,7 +51,7 @@ impl Queues {
     pub(crate) async fn settle_local(
         self: &Arc<Self>,
         member: &Member,
-        records: Vec<(PartitionId, i64)>,
+        records: Vec<Reference>,
         verdict: Verdict,
         generation: Option<Generation>,
     ) -> Result<(), ErrorCode> {
@@ -57,11 +59,14 @@ impl Queues {
             return Ok(());
         }
         let settings = self.shares.settings_of(self, &member.group);
-        let mut partitions: BTreeMap<PartitionId, Vec<i64>> = BTreeMap::new();
-        records.into_iter().for_each(|(partition, offset)| partitions.entry(partition).or_default().push(offset));
-        for (id, offsets) in partitions {
+        let mut partitions: BTreeMap<PartitionId, Vec<Reference>> = BTreeMap::new();
+        records.into_iter().for_each(|record| partitions.entry(record.partition).or_default().push(record));
+        for (id, records) in partitions {
             let partition = self.share_partition(&member.group, id, &settings).await?;
             if generation.is_none_or(|it| it.state_epoch == partition.state_epoch) {
+                // A lost record's offset may be that of a new one.
+                let is_kept = |it: &&Reference| it.offset < lost_offsets::end_of(&partition.partition, it.log_epoch);
+                let offsets: Vec<i64> = records.iter().filter(is_kept).map(|record| record.offset).collect();
                 partition.settle(self, &member.id, &offsets, verdict, &settings).await?;
             }
         }

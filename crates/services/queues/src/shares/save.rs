@@ -116,9 +116,8 @@ impl SharePartition {
         let now = service.shares.now();
         let failures = {
             let mut flight = self.flight();
-            // Locks are not saved, so the window of a new leader may end before the records, unless they were lost.
-            let in_log = offsets.iter().filter(|offset| **offset < self.partition.log.log_end());
-            if let Some(last) = in_log.max().filter(|_| matches!(verdict, Verdict::Accept | Verdict::Reject)) {
+            // Locks are not saved, so the window of a new leader may end before the records.
+            if let Some(last) = offsets.iter().max().filter(|_| matches!(verdict, Verdict::Accept | Verdict::Reject)) {
                 flight.records.extend(*last);
             }
             offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now, &settings.limits));

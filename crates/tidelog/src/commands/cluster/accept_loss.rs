@@ -41,13 +41,17 @@ async fn accept(client: Client, confirm: Confirm, output: Output) -> Result<(), 
         let line = format!("{topic}-{partition} was recreated empty");
         report.step(&line, json!({ "topic": topic, "partition": partition }))?;
     }
-    for (group, result) in admin::rewind_groups(&client, &recreated).await? {
+    let warn = |groups: &str, err| {
+        eprintln!(
+            "warning: {groups} may skip new records of these partitions, unless you run `tidelog group reset-offsets` \
+             with `--to start` for them: {err}"
+        );
+    };
+    let results = admin::rewind_groups(&client, &recreated).await.map_err(|err| warn("consumer groups", err));
+    for (group, result) in results.unwrap_or_default() {
         match result {
             Ok(()) => eprintln!("note: group {group} was moved to the start of these partitions"),
-            Err(err) => eprintln!(
-                "warning: group {group} may skip new records until `tidelog group reset-offsets` moves it to the start \
-                 of these partitions: {err}"
-            ),
+            Err(err) => warn(&format!("group {group}"), err),
         }
     }
     report.end(Ok(()))

@@ -143,17 +143,18 @@ fn difference(old: &BTreeMap<String, String>, new: &BTreeMap<String, String>) ->
     changed.map(|name| SettingChange { name: name.clone(), value: new.get(name).cloned() }).collect()
 }
 
-/// Returns the queues among the topics.
+/// Returns the queues among the topics. Adds the settings of their groups that a file can't express to `omitted`.
 pub(super) async fn fetch(
     client: &Client,
     topics: BTreeMap<String, topics::Existing>,
+    omitted: &mut Vec<String>,
 ) -> Result<BTreeMap<Name, QueueSpec>> {
     let mut queues = BTreeMap::new();
     for (name, existing) in topics {
         let Some(source) = existing.settings.get(QUEUE_SOURCE).filter(|source| !source.is_empty()) else { continue };
         let of_group = client.settings(&Resource::Group(name.clone())).await?.into_iter();
         let of_group = of_group.filter(|setting| setting.source == SettingSource::Group);
-        let spec = QueueSpec::from(&ShareParts {
+        let parts = ShareParts {
             workers: i32::try_from(existing.topic.partitions.len()).unwrap_or(i32::MAX),
             group_settings: of_group.filter_map(|setting| Some((setting.name, setting.value?))).collect(),
             is_own_source: *source == own_topic_name(&name),
@@ -161,7 +162,14 @@ pub(super) async fn fetch(
             topic_settings: existing.settings,
             from_beginning: false,
             name,
-        });
+        };
+        let spec = QueueSpec::from(&parts);
+        let expressed = spec.to_parts().map(|parts| parts.group_settings).unwrap_or_default();
+        let others = parts.group_settings.iter().filter(|(name, value)| expressed.get(*name) != Some(value));
+        let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
+        if !others.is_empty() {
+            omitted.push(format!("settings of the queue's group {}: {}", parts.name, others.join(", ")));
+        }
         queues.insert(spec.name.clone(), spec);
     }
     Ok(queues)

@@ -107,7 +107,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
     let is_listed = |name: &Name| wanted.iter().any(|queue| queue.name == *name);
     let topics =
         topics::fetch(planner.client, |name| planner.prunes || is_listed(&Name::in_default_vhost(name))).await?;
-    let of_kafka = kafka::fetch(planner.client, topics).await?;
+    let of_kafka = kafka::fetch(planner.client, topics, &mut Vec::new()).await?;
     let others = planner.queues().await?;
     let mut later = Vec::new();
     let (ordered, cycles) = in_order(wanted);
@@ -167,7 +167,7 @@ pub(super) fn is_permanent(queue: &Value) -> bool {
 pub(crate) async fn export(client: &Client, omitted: &mut Vec<String>) -> Result<Vec<Node>> {
     let (topics, others) = (topics::fetch(client, |_| true).await?, fetch(client).await?);
     omitted.extend(topics::of_queues(&topics, &others).filter_map(topics::Existing::unusual_for_queue));
-    let of_kafka = kafka::fetch(client, topics).await?;
+    let of_kafka = kafka::fetch(client, topics, omitted).await?;
     let others = others.values().filter(|object| is_permanent(object));
     let others = others.map(|object| if sqs::has_created(object) { sqs::entry(object) } else { amqp::entry(object) });
     Ok(of_kafka.values().map(kafka::entry).chain(others).collect())

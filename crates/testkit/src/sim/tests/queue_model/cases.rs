@@ -106,3 +106,8 @@ fn a_reset_of_the_group_of_a_queue_does_not_succeed_without_an_effect() {
 fn a_queue_of_sqs_can_be_deleted_right_after_its_creation() {
     check(Origin::Sqs, &[Recreate; 10]);
 }
+
+#[test]
+fn a_queue_keeps_its_progress_when_only_the_topic_for_its_workers_is_deleted() {
+    check(Origin::Share, &[Send(Cli), Send(Cli), Take(Cli), DeleteLanes, Count(Cli)]);
+}

@@ -106,7 +106,7 @@ impl Player<'_> {
         self.valid(admin.end_denial().await).map(drop)
     }
 
-    async fn lose_disk(&mut self) -> Result<(), Broken> {
+    pub(super) async fn lose_disk(&mut self) -> Result<(), Broken> {
         let at = self.at(0);
         let topic = self.valid(at.client.topic(&at.topic()).await.map_err(Into::into))?;
         let Some(topic) = topic.filter(|topic| topic.partitions.len() == 1) else { return Ok(()) };

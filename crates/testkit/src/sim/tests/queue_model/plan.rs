@@ -85,6 +85,8 @@ pub(super) enum Operation {
     DeleteGroup,
     DeleteRecords,
     DeleteTopic,
+    /// Deletes the topic that Kafka's workers read, and creates the queue again.
+    DeleteLanes,
     AddPartition,
     Recreate,
     /// Exports the queue, deletes it, and applies the file.
@@ -212,6 +214,7 @@ impl Plan {
             DeleteGroup,
             DeleteRecords,
             DeleteTopic,
+            DeleteLanes,
             AddPartition,
             Recreate,
             ExportAndApply,
@@ -254,6 +257,7 @@ impl Plan {
             Hold(via) => receives(via) && matches!(via, Amqp | Sqs),
             Look(via) => via == Kafka || (via == Redis && !is_share),
             Count(via) | Purge(via) => receives(via) && !matches!(via, Kafka | ShareGroup),
+            DeleteLanes => is_share,
             Redrive => self.has(Feature::DeadLetters),
             Expire => self.has(Feature::Ttl),
             ExportAndApply => self.origin != Origin::List,

@@ -175,6 +175,10 @@ impl<'a> Player<'a> {
                     self.valid(at.create().await)?;
                 }
             }
+            Operation::DeleteLanes => {
+                self.valid(at.client.delete_topic(at.name()).await.map_err(Into::into))?;
+                self.valid(at.create().await)?;
+            }
             Operation::Recreate => {
                 self.delete(at.delete()).await?;
                 self.valid(at.create().await)?;

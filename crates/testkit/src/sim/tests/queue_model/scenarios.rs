@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
 use super::player::Player;
@@ -15,7 +15,11 @@ use crate::sqs::SqsClient;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn with_queue(brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
-    let plan = Plan { seed: 1, brokers, origin: Origin::Sqs, features: features.into(), steps: Vec::new() };
+    with_queue_of(Origin::Sqs, brokers, features, test);
+}
+
+fn with_queue_of(origin: Origin, brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
+    let plan = Plan { seed: 1, brokers, origin, features: features.into(), steps: Vec::new() };
     in_simulated_time(plan.seed, async { test(Player::start(&plan).await.unwrap()).await });
 }
 
@@ -49,6 +53,7 @@ fn a_receive_is_not_confirmed_without_the_backup() {
             at.sqs().unwrap().receive(1, 1, 0).await.unwrap_err();
         }
         player.context.fleet.nodes()[0].set_store_unreachable(false);
+        sleep(2 * SECOND).await; // for the next upload
         assert_eq!(at.sqs().unwrap().receive(1, 30, 5).await.unwrap()[0].count, 1);
     });
 }
@@ -120,5 +125,91 @@ fn a_deletion_returns_its_count_when_all_brokers_know_it() {
             other.count(Via::Amqp).await.unwrap_err();
             at.create().await.unwrap();
         }
+    });
+}
+
+#[test]
+fn a_broker_that_is_cut_off_from_its_bucket_hands_out_no_messages() {
+    with_queue(1, &[Feature::Bucket], async |player| {
+        let (at, node) = (player.at(0), &player.context.fleet.nodes()[0]);
+        at.send(Via::Sqs, 1).await.unwrap();
+        node.set_store_unreachable(true);
+        sleep(15 * SECOND).await; // a standby would take over now
+        for via in [Via::Redis, Via::Amqp, Via::Http] {
+            let error = at.receive(via, 0, Verdict::Accept).await.unwrap_err().to_string();
+            assert!(error.contains("can't reach its bucket"), "{via:?}: {error}");
+        }
+        node.set_store_unreachable(false);
+        sleep(2 * SECOND).await;
+        assert_eq!(at.receive(Via::Redis, 0, Verdict::Accept).await.unwrap(), Some(1));
+    });
+}
+
+#[test]
+fn a_long_poll_at_a_thawed_broker_gets_no_message_after_a_denial() {
+    for frozen in 0..3 {
+        with_queue(3, &[], async |player| {
+            let (admin, node) = (player.at((frozen + 1) % 3), &player.context.fleet.nodes()[frozen]);
+            // Its lease ends during the freeze, so the message is ready at the thaw.
+            admin.send(Via::Sqs, 1).await.unwrap();
+            admin.sqs().unwrap().receive(1, 10, 0).await.unwrap();
+            let mut poll = player.at(frozen).sqs().unwrap();
+            let deny = async {
+                sleep(SECOND).await;
+                node.pause();
+                admin.deny_all().await.unwrap();
+                sleep(6 * SECOND).await;
+                node.resume();
+            };
+            let (answer, ()) = tokio::join!(timeout(20 * SECOND, poll.receive(1, 30, 20)), deny);
+            answer.unwrap().unwrap_err();
+        });
+    }
+}
+
+#[test]
+fn a_repeated_receive_attempt_replaces_the_poll_that_still_waits() {
+    with_queue(1, &[], async |player| {
+        let stream = || player.context.fleet.nodes()[0].connect_by(broker::QueueProtocol::Sqs).unwrap();
+        let call = async |after, action, members| {
+            sleep(after * SECOND).await;
+            SqsClient::new(stream(), "jobs.fifo").call(action, members).await.unwrap()
+        };
+        let fifo = json!({ "FifoQueue": "true", "ContentBasedDeduplication": "true" });
+        SqsClient::new(stream(), "jobs.fifo").create(fifo).await.unwrap();
+        let poll = json!({ "ReceiveRequestAttemptId": "once", "WaitTimeSeconds": 10 });
+        let send = call(2, "SendMessage", json!({ "MessageBody": "1", "MessageGroupId": "a" }));
+        let (_, repeated, _) =
+            tokio::join!(call(0, "ReceiveMessage", poll.clone()), call(1, "ReceiveMessage", poll), send);
+        assert_eq!(repeated["Messages"][0]["Body"], "1");
+    });
+}
+
+#[test]
+fn the_acknowledgement_of_a_lost_message_does_not_finish_a_new_one() {
+    for (origin, broker) in [Origin::Share, Origin::Amqp].into_iter().flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
+        with_queue_of(origin, 3, &[Feature::OneReplica], async |mut player| {
+            let at = player.at(broker);
+            at.send(Via::Amqp, 1).await.unwrap();
+            let held = at.hold(Via::Amqp, 2).await.unwrap().unwrap();
+            player.lose_disk().await.unwrap();
+            at.send(Via::Kafka, 2).await.unwrap();
+            held.settle(&at, Verdict::Accept).await.ok(); // its broker may be the lost one
+            assert_eq!(at.receive(Via::Cli, 60, Verdict::Accept).await.unwrap(), Some(2), "{origin:?} {broker}");
+        });
+    }
+}
+
+#[test]
+fn a_list_that_is_still_a_plain_topic_does_not_look_empty() {
+    with_queue_of(Origin::List, 1, &[], async |player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        for look in [at.count(Via::Redis).await, at.range().await] {
+            assert!(look.unwrap_err().to_string().contains("becomes a list"));
+        }
+        at.count(Via::Amqp).await.expect_err("a look has made the topic a queue");
+        at.purge(Via::Redis).await.unwrap();
+        assert_eq!(at.receive(Via::Redis, 0, Verdict::Accept).await.unwrap(), None);
     });
 }
