@@ -20,6 +20,7 @@
 //! |---|---|
 //! | `message`, `options` | a message; the settings of a queue |
 //! | `protocol` | the commands and events between gateways and owners |
+//! | `streams` | their buffers on the way between brokers |
 //! | `lease` | the requests that begin and end leases |
 //! | `list` | a queue as a list with two ends, and the requests that select its messages |
 //! | `gateway` | [`Gateway`], the side of the clients' broker |
@@ -34,6 +35,7 @@ mod message;
 mod options;
 mod progress;
 mod protocol;
+mod streams;
 
 pub use engine::{Batch, DeadLetter, DeadReason, Drops, Queue, Stats, Stored};
 pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
@@ -48,3 +50,4 @@ pub use progress::{Progress, Snapshot};
 pub use protocol::{
     Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
 };
+pub use streams::Streams;

@@ -106,9 +106,12 @@ impl From<ClientError> for Exception {
             Denied { .. } | NoAcl(_) | NotAdministrator | TopicDenied(..) | InternalExchange(_) => Code::AccessRefused,
             Locked(_) => Code::ResourceLocked,
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
-            Invalid(_) | NotPushQueue(_) | NoConditionalDelete(_) | NoExclusiveConsumer(_) | NoTopic(..) => {
-                Code::PreconditionFailed
-            }
+            Invalid(_)
+            | NotPushQueue(_)
+            | PlainTopic(_)
+            | NoConditionalDelete(_)
+            | NoExclusiveConsumer(_)
+            | NoTopic(..) => Code::PreconditionFailed,
             Rejected(_, rejection) => match rejection.code {
                 ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed => Code::AccessRefused,
                 code if code.is_retriable() => Code::InternalError,

@@ -63,6 +63,7 @@ impl From<ClientError> for Error {
             NotPushQueue(name) => {
                 format!("WRONGTYPE '{}' is a queue for Kafka clients, which is no list; choose another key", name.name)
             }
+            PlainTopic(_) => format!("WRONGTYPE {error}"),
             Locked(name) => format!("WRONGTYPE '{}' is the exclusive queue of an AMQP client", name.name),
             Denied { .. } | NoAcl(_) | TopicDenied(..) => format!("NOPERM {error}"),
             _ => format!("ERR {error}"),

@@ -205,7 +205,7 @@ impl From<ClientError> for Error {
             | UserDeleted => Kind::AccessDenied,
             Invalid(ChangeError::Conflict) => Kind::ConcurrentAccess,
             Invalid(ChangeError::TooMany(..)) => Kind::OverLimit,
-            Invalid(_) | NoTopic(..) | NoVhost(_) => Kind::InvalidParameterValueException,
+            Invalid(_) | NoTopic(..) | PlainTopic(_) | NoVhost(_) => Kind::InvalidParameterValueException,
             NoConditionalDelete(_) | NoExclusiveConsumer(_) | NotEnabled | NotUpgraded => Kind::UnsupportedOperation,
             Controller(_) | Unconfirmed(_) | Unavailable(_) => Kind::ServiceUnavailable,
         };

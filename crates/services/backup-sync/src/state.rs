@@ -11,7 +11,7 @@ use backup::{Backup, BackupLocation, Heartbeat, Origin, Step};
 use model::Mutex;
 use node::Node;
 use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::uploads::{Failure, Uploads};
 
@@ -43,7 +43,7 @@ pub(crate) struct Active {
     /// The start time of the last successful step: the bucket has all data written before then. 0 before the first
     /// step.
     pub(crate) uploaded_ms: AtomicI64,
-    /// The same time by the monotonic clock, or the broker's start.
+    /// The same time by the monotonic clock. Before the first step, it is the broker's start.
     pub(crate) uploaded_at: Mutex<Instant>,
     /// The journal position up to which the bucket has all data.
     pub(crate) uploaded_end: watch::Sender<u64>,
@@ -100,9 +100,21 @@ impl BackupSync {
         self.active.as_ref().is_some_and(|active| active.is_awaited)
     }
 
-    /// Returns true if changes wait for the bucket, and it has not been reached for so long that a standby may have taken over.
+    /// Returns true if changes wait for the bucket, and it was not reached recently, so that a standby may have taken over.
     pub fn may_be_taken_over(&self) -> bool {
-        self.active.as_ref().is_some_and(|it| it.is_awaited && it.uploaded_at.lock().elapsed() >= EXCLUSIVE_TIME)
+        let is_stale =
+            |it: &Active| self.is_first_upload_pending() || it.uploaded_at.lock().elapsed() >= EXCLUSIVE_TIME;
+        self.active.as_ref().is_some_and(|active| active.is_awaited && is_stale(active))
+    }
+
+    /// Waits a few seconds for the first step, so that the first clients of a healthy broker are not refused.
+    pub async fn await_first_upload(&self) {
+        if let Some(active) = self.active.as_ref().filter(|active| active.is_awaited) {
+            let (deadline, mut uploaded) =
+                (*active.uploaded_at.lock() + EXCLUSIVE_TIME, active.uploaded_end.subscribe());
+            let is_over = |_: &u64| !self.is_first_upload_pending() || self.bucket_access.is_fenced();
+            timeout_at(deadline, uploaded.wait_for(is_over)).await.ok();
+        }
     }
 
     /// Returns the age of the backup: the time since the last successful step began, or since the broker started.

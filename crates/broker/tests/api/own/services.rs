@@ -128,7 +128,7 @@ async fn coordinator_changes(broker: &Broker, client: Client<'_>) -> Results {
 
 /// Tries each kind of change.
 async fn changes(broker: &Broker, peer: Peer) -> Results {
-    let (queues, _notices) = broker.queues.connect(peer.clone(), None).await.unwrap();
+    let (queues, _notices) = broker.queues.client_for_request(peer.clone(), None).await.unwrap();
     let client = Client { access: &broker.access, peer: &peer, id: None };
     let metadata = &broker.metadata;
     let growth = Growth { topic: TopicName::parse("orders").unwrap(), count: 2, assignments: None };

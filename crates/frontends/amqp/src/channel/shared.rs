@@ -87,7 +87,7 @@ impl Shared {
 
     /// Begins a round of work.
     pub(crate) fn refresh(&mut self) {
-        self.now_ms = self.context.amqp.now_ms();
+        self.now_ms = self.queues().now_ms();
     }
 
     pub(crate) fn queues(&self) -> &QueueClient {

@@ -50,6 +50,8 @@ pub enum ClientError {
     Queue(Name, QueueError),
     #[error("queue {0} is a queue for Kafka clients, which has no bindings or arguments; use the default exchange")]
     NotPushQueue(Name),
+    #[error("{0} is a topic with records, but no list yet; a push or a pop makes it one, if it has one partition")]
+    PlainTopic(Name),
     #[error("queue {0} is a queue for Kafka clients, which can't be deleted with if-unused or if-empty")]
     NoConditionalDelete(Name),
     #[error("cannot change queue {}: {}", .0, .1.message)]

@@ -39,7 +39,7 @@ impl QueueClient {
     pub async fn lease(&self, from: &Readable, poll: Poll<'_>) -> Result<Vec<Leased>, ClientError> {
         self.wait_for_quota(Traffic::Received).await?;
         let lease = self.service.refresh_topology().await?;
-        self.check_readable(from)?;
+        self.check_deliverable(from)?;
         self.check_has_leases()?;
         let queue = from.queue();
         let scope = self.scope_of_queue(queue.id);
@@ -57,10 +57,11 @@ impl QueueClient {
         // After a pause, the owner may have dropped the poll, and the client may have lost its permission.
         let check_lease = || self.service.check_lease(lease);
         let mut unavailable = self.service.push.unavailable.subscribe();
+        let interrupted = unavailable.wait_for(|reason| reason.is_some() || check_lease().is_err());
         let reply = tokio::select! {
             biased;
             reply = self.request(queue.id, Request::Lease(request)) => reply,
-            Ok(reason) = unavailable.wait_for(|it| it.is_some() || check_lease().is_err()), if poll.wait_ms > 0 => return match *reason {
+            Ok(reason) = interrupted, if poll.wait_ms > 0 => return match *reason {
                 // A named attempt may have leases, which only its repetition gets.
                 Some(Unavailable::Stopping) if poll.attempt.is_none() => Ok(Vec::new()),
                 reason => Err(reason.unwrap_or(Unavailable::Isolated).into()),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_routing::Name;
-use controller::{ClusterImage, Rejection, TopicImage};
+use controller::{ClusterImage, TopicImage};
 use model::Verdict;
 use node::is_queue;
 use push_queue::{End, Group, Message, Pending, QueueError, QueueId, Reply, Request, Selected, Selection};
@@ -12,11 +12,11 @@ use security::Operation;
 use tokio::time::sleep;
 
 use super::error::ClientError;
-use super::queues::Queue;
-use super::queues::rejected;
+use super::queues::{Queue, rejected};
 use super::quotas::Traffic;
 use super::receive::Readable;
 use super::{Notices, QueueClient};
+use crate::topics::owner_of;
 
 /// The pause in which this broker learns that a queue was deleted, after the queue's owner has said so.
 pub(super) const DELETION_BACKOFF: Duration = Duration::from_millis(10);
@@ -101,12 +101,7 @@ impl QueueClient {
 
     /// Checks that a missing list may be called empty, for a command that must not change a topic.
     async fn check_is_empty(&self, name: &Name) -> Result<(), ClientError> {
-        let reason = "it is a topic with records, and becomes a list with the first push or pop";
-        if self.has_plain_records(name).await? {
-            Err(rejected(name)(Rejection::invalid_request(reason)))
-        } else {
-            Ok(())
-        }
+        if self.has_plain_records(name).await? { Err(ClientError::PlainTopic(name.clone())) } else { Ok(()) }
     }
 
     async fn create_list(&self, name: &Name, empty_timeout_ms: Option<i64>) -> Result<(), ClientError> {
@@ -198,6 +193,7 @@ impl QueueClient {
             from = self.readable_list(name)?;
         }
         let Some(from) = from else { return Ok(None) };
+        self.check_deliverable(&from)?;
         let reply = self.ask(from.queue(), Request::Select(selection)).await?;
         let room = self.check_room_for(&reply).map_err(|error| ClientError::Queue(name.clone(), error));
         let bytes = reply.message_bytes();
@@ -240,6 +236,7 @@ impl QueueClient {
 /// was deleted.
 fn plain_topic<'a>(image: &'a ClusterImage, name: &Name) -> Option<&'a TopicImage> {
     let topic = image.topic(name.topic_name().as_str())?;
-    let is_plain = !is_queue(topic) && image.topology().queue_of_topic(topic.id).is_none();
+    let is_plain =
+        !is_queue(topic) && owner_of(image, topic).is_none() && image.topology().queue_of_topic(topic.id).is_none();
     (is_plain && image.topology().queue(name).is_none()).then_some(topic)
 }

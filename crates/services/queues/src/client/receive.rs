@@ -65,7 +65,7 @@ impl QueueClient {
     /// Opens a message that a consumer has got, unless the client has lost its permission.
     pub fn receive<'a>(&self, from: &Readable, held: &'a Held) -> Result<&'a Delivery, ClientError> {
         assert_eq!(held.queue, from.queue.id, "a permission covers only its own queue");
-        self.check_readable(from)?;
+        self.check_deliverable(from)?;
         let delivery = self.service.push.gateway.open(held);
         self.charge(Traffic::Received, delivery.message.size_bytes());
         Ok(delivery)
@@ -74,7 +74,7 @@ impl QueueClient {
     /// Receives the next message without a consumer, if there is one.
     pub async fn take(&self, from: &Readable) -> Result<Reply, ClientError> {
         self.pause_for_quota(Traffic::Received).await;
-        self.check_readable(from)?;
+        self.check_deliverable(from)?;
         let reply = self.request(from.queue.id, Request::Take).await;
         let reply = reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))?;
         reply.delivery.iter().for_each(|delivery| self.charge(Traffic::Received, delivery.message.size_bytes()));
@@ -138,11 +138,17 @@ impl QueueClient {
         })
     }
 
+    /// Checks that the client may get messages now.
+    pub(super) fn check_deliverable(&self, from: &Readable) -> Result<(), ClientError> {
+        self.check_readable(from)?;
+        Ok(self.service.check_may_deliver()?)
+    }
+
     pub(super) fn check_readable(&self, readable: &Readable) -> Result<(), ClientError> {
         let Readable { queue, connection, permitted_version } = readable;
         assert_eq!(*connection, self.peer.connection, "a permission covers only its own client");
         self.check_lease()?;
-        self.service.check_may_deliver()?;
+        self.service.check_fence()?;
         if self.client().may_do_everything() {
             return Ok(());
         }

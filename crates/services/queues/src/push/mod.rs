@@ -13,7 +13,7 @@
 //! | `drops` | counts and logs dropped messages |
 //! | `meter` | the figures and rates of a queue |
 //! | `dead_letters`, `routes` | forwards discarded messages to other queues; decides if a queue takes them |
-//! | `transport`, `streams` | ordered delivery of commands and events between brokers; their buffers |
+//! | `transport` | ordered delivery of commands and events between brokers |
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides whether this broker may serve clients |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
@@ -37,7 +37,6 @@ pub(crate) mod relay;
 pub(crate) mod routes;
 pub(crate) mod share_view;
 pub(crate) mod spill;
-pub(crate) mod streams;
 pub(crate) mod supervisor;
 pub(crate) mod tasks;
 pub(crate) mod temporary;
@@ -52,7 +51,7 @@ use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
 use node::Node;
-use push_queue::{Command, Gateway, QueueId, Receipt, RunningLease, Transport};
+use push_queue::{Command, Gateway, QueueId, Receipt, RunningLease, Streams, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
@@ -61,7 +60,6 @@ use crate::push::drops::DropLog;
 use crate::push::lease::Lease;
 use crate::push::pool::{Pool, Turn};
 use crate::push::spill::Spill;
-use crate::push::streams::Streams;
 
 /// The maximum time that a stop waits for connections to release their messages, and then for queues to store their
 /// progress.

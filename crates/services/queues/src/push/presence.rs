@@ -84,6 +84,7 @@ impl Queues {
         self.renew_lease();
         let epoch = self.push.lease.epoch();
         if !self.push.is_current.load(Ordering::Relaxed) {
+            self.backups.await_first_upload().await;
             self.controller.refresh().await?;
             self.delete_abandoned_queues().await?;
             self.push.is_current.store(self.push.lease.epoch() == epoch, Ordering::Relaxed);

@@ -53,7 +53,7 @@ pub async fn supervise_queues(service: Arc<Queues>) {
             }
         }
         push.gateway.tick();
-        for (queue, receipt) in push.streams.take_unseen_leases() {
+        for (queue, receipt) in push.streams.take_unseen_leases(service.env.stable_clock.now_ms()) {
             if let Some(owned) = push.owned.read().get(&queue) {
                 owned.mailbox.send(Input::Unseen(receipt)).ok();
             }

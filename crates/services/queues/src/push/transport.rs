@@ -41,7 +41,7 @@ impl Queues {
         if let (Envelope::Command(_, _, Command::Attach { .. }), Some(peers)) = (&envelope, self.links.peers()) {
             peers.keep_watching(to);
         }
-        if self.push.streams.push(to, envelope) {
+        if self.push.streams.push(to, envelope, self.env.stable_clock.now_ms()) {
             model::spawn(self.clone().send_batches(to));
         }
         true

@@ -111,3 +111,8 @@ fn a_queue_of_sqs_can_be_deleted_right_after_its_creation() {
 fn a_queue_keeps_its_progress_when_only_the_topic_for_its_workers_is_deleted() {
     check(Origin::Share, &[Send(Cli), Send(Cli), Take(Cli), DeleteLanes, Count(Cli)]);
 }
+
+#[test]
+fn a_message_that_is_confirmed_while_a_clock_is_ahead_expires_in_time() {
+    check_with(Origin::Amqp, &[Ttl], &[SendAtWrongTime(Amqp, 30), SendAtWrongTime(Sqs, MONTH), Expire]);
+}

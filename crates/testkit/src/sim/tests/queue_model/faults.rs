@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::model::{Broken, Rule, State, expect};
-use super::plan::{Attempt, Operation, Verdict};
+use super::plan::{Attempt, Feature, Operation, Verdict, Via};
 use super::player::{Player, STORE_TIME};
 use super::protocols::{Answer, Holder, Protocols};
 use crate::sim::fault::Down;
@@ -32,6 +32,9 @@ impl Player<'_> {
                 node.clock().set_error(0);
                 return Ok(());
             }
+            // Without the list, nothing tells which name its topic stands for.
+            Operation::Deny(Attempt::Send(Via::Kafka), _)
+                if self.may_be_missing() && self.plan.has(Feature::OddName) => {}
             Operation::Deny(attempt, frozen_s) => self.deny(attempt, broker, Duration::from_secs(frozen_s)).await?,
             Operation::Restart(how) => self.restart(std::slice::from_ref(node), how, |_| {}).await?,
             Operation::RestartAll(how) => self.restart(fleet.nodes(), how, |_| {}).await?,

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
 use super::player::Player;
 use crate::sim::fault::Down;
-use crate::sim::run::in_simulated_time;
+use crate::sim::run::{in_simulated_time, start_all};
 use crate::sqs::SqsClient;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -139,6 +139,9 @@ fn a_broker_that_is_cut_off_from_its_bucket_hands_out_no_messages() {
             let error = at.receive(via, 0, Verdict::Accept).await.unwrap_err().to_string();
             assert!(error.contains("can't reach its bucket"), "{via:?}: {error}");
         }
+        node.down(Down::Kill).await;
+        assert!(start_all(&player.context, std::slice::from_ref(node), "without its bucket").await);
+        at.receive(Via::Redis, 0, Verdict::Accept).await.unwrap_err();
         node.set_store_unreachable(false);
         sleep(2 * SECOND).await;
         assert_eq!(at.receive(Via::Redis, 0, Verdict::Accept).await.unwrap(), Some(1));
@@ -206,7 +209,7 @@ fn a_list_that_is_still_a_plain_topic_does_not_look_empty() {
         let at = player.at(0);
         at.send(Via::Kafka, 1).await.unwrap();
         for look in [at.count(Via::Redis).await, at.range().await] {
-            assert!(look.unwrap_err().to_string().contains("becomes a list"));
+            assert!(look.unwrap_err().to_string().contains("no list yet"));
         }
         at.count(Via::Amqp).await.expect_err("a look has made the topic a queue");
         at.purge(Via::Redis).await.unwrap();

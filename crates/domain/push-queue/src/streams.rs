@@ -1,11 +1,13 @@
 //! The envelopes that wait for each other broker, and the last batch that each has sent here.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
 
 use model::{BrokerId, Mutex};
-use push_queue::{Command, Envelope, Event, Leased, Message, QueueId, Receipt, Request, Selection};
-use tokio::time::Instant;
+
+use crate::lease::{Leased, Receipt};
+use crate::list::Selection;
+use crate::message::Message;
+use crate::protocol::{Command, Envelope, Event, QueueId, Request};
 
 /// The size above which no further envelope is added to a batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -17,15 +19,15 @@ const MAX_BYTES_FOR_DIRECT: usize = 64 << 20;
 const ENVELOPE_BYTES: usize = 64;
 
 /// A lease does not count as an attempt if its reply is not confirmed within this time, which is below the shortest timeout.
-const REPLY_TIMEOUT: Duration = Duration::from_millis(700);
+const REPLY_TIMEOUT_MS: i64 = 700;
 
 /// The streams to and from other brokers.
 #[derive(Default)]
-pub(super) struct Streams {
+pub struct Streams {
     outgoing: Mutex<BTreeMap<BrokerId, Outgoing>>,
     discarded_leases: Mutex<Vec<UnconfirmedLease>>,
     /// The process and the number of the last batch from each broker.
-    pub(super) received: Mutex<BTreeMap<BrokerId, (u64, u64)>>,
+    pub received: Mutex<BTreeMap<BrokerId, (u64, u64)>>,
 }
 
 #[derive(Default)]
@@ -44,33 +46,34 @@ struct Outgoing {
 struct UnconfirmedLease {
     /// The position of the reply in its stream.
     position: usize,
-    since: Instant,
+    since_ms: i64,
     queue: QueueId,
     receipt: Receipt,
 }
 
 impl Streams {
     /// Adds an envelope to a stream. Returns true if the caller must start the stream's task.
-    pub(super) fn push(&self, to: BrokerId, envelope: Envelope) -> bool {
+    pub fn push(&self, to: BrokerId, envelope: Envelope, now_ms: i64) -> bool {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.entry(to).or_default();
         stream.bytes += size_of_envelope(&envelope);
         if let Envelope::Event(queue, _, Event::Reply { result: Ok(reply), .. }) = &envelope {
             let position = stream.sent + stream.envelopes.len();
             let note =
-                |it: &Leased| UnconfirmedLease { position, since: Instant::now(), queue: *queue, receipt: it.receipt };
+                |it: &Leased| UnconfirmedLease { position, since_ms: now_ms, queue: *queue, receipt: it.receipt };
             stream.leases.extend(reply.leased.iter().map(note));
         }
         stream.envelopes.push_back(envelope);
         !std::mem::replace(&mut stream.has_task, true)
     }
 
-    pub(super) fn has_room_for_direct(&self, to: BrokerId) -> bool {
+    /// Returns false if a stream is so long that a direct reply must be dropped.
+    pub fn has_room_for_direct(&self, to: BrokerId) -> bool {
         self.outgoing.lock().get(&to).is_none_or(|stream| stream.bytes < MAX_BYTES_FOR_DIRECT)
     }
 
     /// Discards what was not sent to a broker that is gone.
-    pub(super) fn clear(&self, to: BrokerId) {
+    pub fn clear(&self, to: BrokerId) {
         if let Some(stream) = self.outgoing.lock().get_mut(&to) {
             self.discarded_leases.lock().extend(stream.leases.drain(..));
             *stream = Outgoing { number: stream.number + 1, has_task: stream.has_task, ..Outgoing::default() };
@@ -78,7 +81,7 @@ impl Streams {
     }
 
     /// Returns the next batch with its number. Without one, the stream's task must end.
-    pub(super) fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
+    pub fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.get_mut(&to)?;
         while stream.leases.pop_front_if(|lease| lease.position < stream.sent).is_some() {}
@@ -94,17 +97,18 @@ impl Streams {
     }
 
     /// Returns the leases whose replies were discarded, or are overdue.
-    pub(super) fn take_unseen_leases(&self) -> Vec<(QueueId, Receipt)> {
+    pub fn take_unseen_leases(&self, now_ms: i64) -> Vec<(QueueId, Receipt)> {
         let mut unseen = std::mem::take(&mut *self.discarded_leases.lock());
         for stream in self.outgoing.lock().values_mut() {
-            while let Some(lease) = stream.leases.pop_front_if(|lease| lease.since.elapsed() >= REPLY_TIMEOUT) {
+            while let Some(lease) = stream.leases.pop_front_if(|lease| now_ms - lease.since_ms >= REPLY_TIMEOUT_MS) {
                 unseen.push(lease);
             }
         }
         unseen.into_iter().map(|lease| (lease.queue, lease.receipt)).collect()
     }
 
-    pub(super) fn is_in_flight(&self, to: BrokerId, number: u64) -> bool {
+    /// Returns false if the batch with this number was abandoned.
+    pub fn is_in_flight(&self, to: BrokerId, number: u64) -> bool {
         self.outgoing.lock().get(&to).is_some_and(|stream| stream.number == number)
     }
 }
