@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
-use controller::TopicImage;
+use config::QUEUE_OWNER;
+use controller::{ClusterImage, Resource, TopicImage};
 use model::PartitionId;
 
 use crate::service::Queues;
@@ -27,9 +28,9 @@ impl Queues {
             end: self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed)),
             is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
         });
-        let Some(owner) = owner_of(&image, image.topic_by_id(partition.topic)?) else { return pushed };
+        let Some(group) = owning_group(&image, image.topic_by_id(partition.topic)?) else { return pushed };
         // An idle queue is not open yet, and would keep its records forever.
-        let group: Arc<str> = owner.name.as_str().into();
+        let group: Arc<str> = group.into();
         let opened = self.share_partition(&group, partition, &self.shares.settings_of(self, &group)).await;
         let shared = Finished { end: opened.map_or(0, |it| it.first_unfinished()), is_own_topic: true };
         pushed.into_iter().chain([shared]).min_by_key(|finished| finished.end)
@@ -45,4 +46,12 @@ impl Queues {
             |own: &Arc<TopicImage>| has_other_reader(own) || dead_letter_writers(&image, own).next().is_some();
         self.has_queue_level(1) && image.topic_by_id(id).is_some_and(is_used)
     }
+}
+
+/// Returns the group of the queue for which a topic was created. If only the topic for its workers was deleted, the group
+/// still has its settings, and `tidelog queue create` resumes the queue.
+fn owning_group<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Option<&'a str> {
+    let name = topic.configs.get(QUEUE_OWNER)?;
+    let has_group = || image.settings(&Resource::Group(name.clone())).is_some_and(|settings| !settings.is_empty());
+    (owner_of(image, topic).is_some() || has_group()).then_some(name.as_str())
 }

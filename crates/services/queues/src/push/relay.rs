@@ -34,6 +34,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 const LOAD_TIMEOUT: Duration = Duration::from_secs(10);
 const LOAD_BACKOFF: Duration = Duration::from_millis(5);
 
+/// The time for which a single receive or a count waits for the leader of a partition, which may be new or may be moving.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// No records are delivered while this many verdicts can't be stored.
 const MAX_UNSTORED_VERDICTS: usize = 10_000;
 
@@ -195,17 +198,10 @@ impl Relay {
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
                 let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
-                reply.delivery = self.take(member, 1, &Worker::default(), LOAD_TIMEOUT).await?.pop();
-                // A partition without a leader does not keep the others' records back, but the queue must not look empty.
-                let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
-                reply.ready =
-                    if is_complete || reply.delivery.is_some() { ready } else { return Err(QueueError::Unavailable) };
+                (reply.delivery, reply.ready) = self.take_one(member).await?;
             }
             Request::Extend(offset) => self.extend(offset).await?,
-            Request::Count { is_use: true } => match self.service.count_ready(&self.group, &self.source).await {
-                (ready, true) => reply.ready = ready,
-                (_, false) => return Err(QueueError::Unavailable),
-            },
+            Request::Count { is_use: true } => reply.ready = self.count().await?,
             Request::Count { is_use: false } => {}
             Request::Flush => {
                 self.flushes.insert(id, client);
@@ -219,6 +215,35 @@ impl Relay {
             }
         }
         Ok(Some(reply))
+    }
+
+    /// Locks the next record for a member, if there is one, and counts those that are ready.
+    async fn take_one(&mut self, member: ConsumerId) -> Result<(Option<Delivery>, u64), QueueError> {
+        let deadline = Instant::now() + LEADER_TIMEOUT;
+        loop {
+            match self.take(member, 1, &Worker::default(), LOAD_TIMEOUT).await {
+                Ok(mut taken) => {
+                    // A partition without a leader does not keep the others' records back, but the queue must not look empty.
+                    let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
+                    if is_complete || !taken.is_empty() {
+                        return Ok((taken.pop(), ready));
+                    }
+                }
+                Err(QueueError::Unavailable) => {}
+                Err(error) => return Err(error),
+            }
+            pause_before(deadline).await?;
+        }
+    }
+
+    async fn count(&mut self) -> Result<u64, QueueError> {
+        let deadline = Instant::now() + LEADER_TIMEOUT;
+        loop {
+            if let (ready, true) = self.service.count_ready(&self.group, &self.source).await {
+                return Ok(ready);
+            }
+            pause_before(deadline).await?;
+        }
     }
 
     fn send(&self, event: Event) {
@@ -387,4 +412,13 @@ impl Relay {
 async fn back_off<T>() -> Result<T, QueueError> {
     sleep(RETRY_BACKOFF).await;
     Err(QueueError::Unavailable)
+}
+
+/// Pauses before another attempt, or fails if the time is up.
+async fn pause_before(deadline: Instant) -> Result<(), QueueError> {
+    if Instant::now() >= deadline {
+        return Err(QueueError::Unavailable);
+    }
+    sleep(RETRY_BACKOFF).await;
+    Ok(())
 }

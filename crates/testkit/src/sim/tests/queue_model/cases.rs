@@ -116,3 +116,12 @@ fn a_queue_keeps_its_progress_when_only_the_topic_for_its_workers_is_deleted() {
 fn a_message_that_is_confirmed_while_a_clock_is_ahead_expires_in_time() {
     check_with(Origin::Amqp, &[Ttl], &[SendAtWrongTime(Amqp, 30), SendAtWrongTime(Sqs, MONTH), Expire]);
 }
+
+#[test]
+fn a_receive_waits_for_the_leader_of_a_new_partition() {
+    for seed in 0..30 {
+        let steps = vec![(Take(Kafka), 2), (AddPartition, 2), (Take(Amqp), 1)];
+        let plan = Plan { seed: 9197 + seed, brokers: 3, origin: Origin::Share, features: Vec::new(), steps };
+        play(&plan).unwrap_or_else(|failure| panic!("{failure}\n{plan:?}"));
+    }
+}

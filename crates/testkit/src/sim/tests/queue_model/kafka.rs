@@ -47,12 +47,24 @@ impl Protocols<'_> {
         Ok(None)
     }
 
-    /// Takes a message as a member of the queue's share group, from any partition.
+    /// Takes a message as a member of the queue's share group, from any partition. Like Kafka's client, it waits for a leader
+    /// whose lease has expired, as it does for a moment when the clock jumps forward.
     pub(super) async fn work_in_share_group(&self, verdict: Verdict) -> Answer<Option<u64>> {
+        for _ in 0..10 {
+            match self.try_share_group(verdict).await {
+                Err(error) if error.to_string() == ErrorCode::NotLeaderOrFollower.name() => {}
+                answer => return answer,
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+        Err("no leader".into())
+    }
+
+    async fn try_share_group(&self, verdict: Verdict) -> Answer<Option<u64>> {
         let topic = self.client.topic(&self.topic()).await?;
         let [group_id, member_id] = [self.name(), "member"].map(|it| Some(StrBytes::from_static_str(it)));
         for partition in &topic.partitions {
-            let leader = address(partition.leader.ok_or("no leader")?.0);
+            let leader = address(partition.leader.ok_or(ErrorCode::NotLeaderOrFollower.name())?.0);
             let mut connection = Connection::open(&self.context, &leader, "member").or(Err("the broker is down"))?;
             let partitions = vec![FetchPartition::default().with_partition_index(partition.index)];
             let fetch = ShareFetchRequest {

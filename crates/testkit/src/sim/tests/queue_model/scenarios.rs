@@ -216,3 +216,16 @@ fn a_list_that_is_still_a_plain_topic_does_not_look_empty() {
         assert_eq!(at.receive(Via::Redis, 0, Verdict::Accept).await.unwrap(), None);
     });
 }
+
+#[test]
+fn retention_keeps_the_jobs_of_a_queue_whose_topic_for_workers_is_missing() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        at.set_on_topic(&[("retention.ms", "1000")]).await.unwrap();
+        at.client.delete_topic(at.name()).await.unwrap();
+        sleep(10 * SECOND).await;
+        at.create().await.unwrap();
+        assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
+    });
+}
