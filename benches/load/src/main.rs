@@ -11,6 +11,7 @@
 //! | `bare` | a program that only writes, as a baseline |
 //! | `exchange`, `requests` | a connection, and the bytes of requests and responses |
 //! | `rows`, `meter`, `figures`, `table` | the measurements, their results, and the printed table |
+//! | `sustained` | throughput over many checkpoints, with up to 10,000 busy partitions |
 //! | `stolen` | the time that other machines took |
 //! | `scale` | many partitions, connections, groups and brokers |
 //! | `http` | the HTTP port |
@@ -40,6 +41,7 @@ mod scale;
 mod server;
 mod sqs;
 mod stolen;
+mod sustained;
 mod table;
 
 use std::error::Error;
@@ -87,6 +89,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Measures the throughput that a broker sustains, with few and with thousands of busy partitions
+    Sustained(sustained::Sustained),
     /// Measures how much one node holds: partitions, connections, members of groups
     Scale(Scale),
     /// Measures a large cluster on loopback: idle brokers, new topics, failover, and adding and draining a broker
@@ -115,6 +119,7 @@ fn main() -> Result<(), Failure> {
     let arguments = Arguments::parse();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     match &arguments.command {
+        Some(Command::Sustained(sustained)) => return sustained.measure(&runtime),
         Some(Command::Scale(scale)) => return scale.measure(&runtime),
         Some(Command::ClusterScale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),

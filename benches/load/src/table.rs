@@ -9,14 +9,45 @@ use crate::rows::Row;
 
 /// Prints the contenders, and the names of the columns.
 pub(crate) fn head(contenders: &[Contender]) {
-    machine();
-    for (letter, contender) in ('a'..).zip(contenders) {
-        println!("{letter}: {contender}");
-    }
+    legend(contenders);
     println!(
         "\n{:<15} {:>1} {:>9} {:>7} {:>9} {:>9} {:>8} {:>9} {:>8} {:>7} {:>7}  ratios to a, round by round",
         "row", "", "records/s", "MB/s", "p50", "p99", "CPU s/M", "sleeps/rq", "calls/rq", "disk/B", "memory"
     );
+}
+
+fn legend(contenders: &[Contender]) {
+    machine();
+    for (letter, contender) in ('a'..).zip(contenders) {
+        println!("{letter}: {contender}");
+    }
+}
+
+/// Prints the contenders, and the names of the columns for sustained loads.
+pub(crate) fn sustained_head(contenders: &[Contender]) {
+    legend(contenders);
+    println!(
+        "\n{:>10} {:>1} {:>7} {:>9} {:>9} {:>8} {:>7} {:>11} {:>9}  ratios to a, round by round",
+        "partitions", "", "MB/s", "p50", "p99", "CPU s/M", "disk/B", "paced: MB/s", "longest"
+    );
+}
+
+/// Prints one line for each contender: the medians of its rounds at the highest rate, and the longest delay of all paced ones.
+pub(crate) fn sustained_row(partitions: i32, highest: &[Vec<Figures>], paced: &[Vec<Figures>]) {
+    for (letter, (rounds, paced)) in ('a'..).zip(highest.iter().zip(paced)) {
+        let of = |figure| median_of(rounds, figure);
+        println!(
+            "{partitions:>10} {letter:>1} {:>7} {:>9} {:>9} {:>8} {:>7} {:>11} {:>9}  {}",
+            or_dash(of(|figures| Some(figures.megabytes_per_second())), 0),
+            time(of(p50)),
+            time(of(p99)),
+            or_dash(of(Figures::cpu), 2),
+            or_dash(of(Figures::disk_bytes), 2),
+            or_dash(median_of(paced, |figures| Some(figures.megabytes_per_second())), 0),
+            time(paced.iter().filter_map(|figures| figures.latency(1.0)).max().map(|longest| longest.as_secs_f64())),
+            ratios(rounds, &highest[0]),
+        );
+    }
 }
 
 /// Prints the machine.

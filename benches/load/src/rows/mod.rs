@@ -68,6 +68,9 @@ pub(crate) struct Lengths {
 /// The partitions of most rows.
 pub(crate) const PARTITIONS: i32 = 8;
 
+/// The partitions that one request creates. Kafka rejects 10,000.
+const MAX_NEW_PARTITIONS: i32 = 5000;
+
 /// The time that a load takes to become steady.
 pub(crate) const LEAD_IN: Duration = Duration::from_millis(300);
 
@@ -237,6 +240,7 @@ impl Row {
             value_bytes: VALUE_BYTES,
             partitions: self.partitions(),
             partitions_per_request: 1,
+            records_per_second: None,
         };
         match self {
             Row::Batches64k => ClosedLoop { records_per_batch: 64, ..batches },
@@ -279,13 +283,20 @@ pub(crate) async fn make_topic(address: &str, name: &str, partitions: i32) -> Re
         let replicas = i16::try_from(client.describe_cluster().await?.brokers.len())?;
         let topic = NewTopic {
             name: name.to_owned(),
-            partitions: Some(partitions),
+            partitions: Some(partitions.min(MAX_NEW_PARTITIONS)),
             replication_factor: Some(replicas),
             ..NewTopic::default()
         };
         client.create_topic(&topic).await?;
+        for existing in (MAX_NEW_PARTITIONS..partitions).step_by(MAX_NEW_PARTITIONS as usize) {
+            client.add_partitions(name, partitions.min(existing + MAX_NEW_PARTITIONS)).await?;
+        }
     }
-    for (partition, leader) in leaders(address, name).await? {
+    let mut led = leaders(address, name).await?;
+    while is_new && led.len() < partitions as usize {
+        led = leaders(address, name).await?; // the broker has not heard of the added partitions yet
+    }
+    for (partition, leader) in led {
         write_until_acknowledged(&leader, name, partition).await?;
     }
     Ok(is_new)
