@@ -68,6 +68,12 @@ pub trait Executor: Send + Sync + 'static {
 
     /// Runs a short job that may block, such as a read from disk, outside of the async threads.
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>);
+
+    /// Calls `work` on the caller's thread, and on further ones up to `threads` in total. Blocks until all calls have
+    /// returned. The calls must share their work, since there may be only one.
+    fn concurrently(&self, _threads: usize, work: &(dyn Fn() + Sync)) {
+        work();
+    }
 }
 
 impl dyn Executor {
@@ -98,6 +104,16 @@ impl Executor for Threads {
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>) {
         tokio::task::spawn_blocking(job);
+    }
+
+    fn concurrently(&self, threads: usize, work: &(dyn Fn() + Sync)) {
+        std::thread::scope(|scope| {
+            for _ in 1..threads {
+                // If the process may have no more threads, the others do the work.
+                std::thread::Builder::new().spawn_scoped(scope, work).ok();
+            }
+            work();
+        });
     }
 }
 

@@ -7,20 +7,29 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use log::{LogDescription, SyncJob};
 use manifest::ManifestError;
-use model::TopicName;
+use model::{Executor, Mutex, TopicName};
 use raft::{Applied, EntryId};
 use serde::{Deserialize, Serialize};
 
 use crate::entry::PartitionSettings;
 use crate::fsm::{Machine, PartitionState};
+use crate::health::Health;
 use crate::manifest_keys::{META_KEY, PARTITION_PREFIX, coordinator_record_key, partition_key};
 use crate::partition::{Arrival, EpochBase, KnownProducers, MirrorState, MoveState, Placement};
 use crate::producers::Producers;
 use crate::transactions::Transactions;
+
+/// The maximum number of logs that a checkpoint syncs at a time. Concurrent syncs share the flushes of the disk's cache and the
+/// commits of the file system. But the journal's syncs wait behind all that they have in the disk's queue.
+const MAX_CONCURRENT_SYNCS: usize = 16;
+
+/// The number of logs that are worth another thread.
+const LOGS_PER_THREAD: usize = 4;
 
 /// The manifest value of the key `m`: the state of the shard as a whole.
 #[derive(Serialize, Deserialize)]
@@ -114,21 +123,12 @@ impl Machine {
         self.applied = Some(applied);
         self.unsaved().in_flight = pending.edits.keys().cloned().collect();
         let (unsaved, manifest, health) = (self.unsaved.clone(), self.manifest.clone(), self.health.clone());
+        self.unsaved().synced_logs = syncs.len();
+        let executor = self.executor.clone();
         Box::new(move || {
-            for sync in syncs {
-                // A shutdown waits for this job, and thousands of partitions take many seconds to sync.
-                if health.are_checkpoints_cancelled() {
-                    unsaved.lock().put_back(pending);
-                    return Err(io::Error::other("the shard is stopping"));
-                }
-                if let Err(err) = sync.run() {
-                    if err.is_final() {
-                        health.fail(&err) // no checkpoint follows, so nobody needs the changes any more
-                    } else {
-                        unsaved.lock().put_back(pending)
-                    }
-                    return Err(io::Error::other(err));
-                }
+            if let Err(err) = sync_logs(syncs, &*executor, &health) {
+                unsaved.lock().put_back(pending);
+                return Err(err);
             }
             let edits = pending.edits.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
             // Checked under the manifest's lock. A snapshot that is installed after this check also commits after this
@@ -165,6 +165,35 @@ impl Machine {
             image_version: self.view.image_version(),
         })
     }
+}
+
+/// Runs the jobs concurrently, and returns the first error. The jobs that have not begun by then leave their work to the next
+/// checkpoint.
+fn sync_logs(jobs: Vec<SyncJob>, executor: &dyn Executor, health: &Health) -> io::Result<()> {
+    let threads = jobs.len().div_ceil(LOGS_PER_THREAD).min(MAX_CONCURRENT_SYNCS);
+    let (jobs, failure) = (Mutex::new(jobs.into_iter()), OnceLock::new());
+    let next = || jobs.lock().next().filter(|_| failure.get().is_none());
+    executor.concurrently(threads, &|| {
+        while let Some(job) = next() {
+            if let Err(err) = sync_log(job, health) {
+                failure.get_or_init(|| err);
+            }
+        }
+    });
+    failure.into_inner().map_or(Ok(()), Err)
+}
+
+fn sync_log(job: SyncJob, health: &Health) -> io::Result<()> {
+    // A shutdown waits for the checkpoint, and thousands of partitions take seconds to sync.
+    if health.are_checkpoints_cancelled() {
+        return Err(io::Error::other("the shard is stopping"));
+    }
+    job.run().map_err(|err| {
+        if err.is_final() {
+            health.fail(&err);
+        }
+        io::Error::other(err)
+    })
 }
 
 /// Adds a partition's manifest values to `edits`, and returns the job that must sync its files first. Also drops

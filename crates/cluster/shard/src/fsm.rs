@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use log::FileCache;
 use manifest::Manifest;
-use model::{ErrorCode, Mutex, PartitionId, RaftGroupId};
+use model::{ErrorCode, Executor, Mutex, PartitionId, RaftGroupId};
 use raft::{Applied, EntryId, StateMachine};
 
 use crate::catch_up;
@@ -40,6 +40,8 @@ pub(crate) struct PartitionState {
 pub struct Machine {
     pub(crate) group: RaftGroupId,
     pub(crate) files: Arc<FileCache>,
+    /// The threads on which a checkpoint syncs logs.
+    pub(crate) executor: Arc<dyn Executor>,
     /// The directory of all topics.
     pub(crate) topics: PathBuf,
     pub(crate) manifest: Arc<Mutex<Manifest>>,

@@ -19,6 +19,8 @@ pub(crate) struct PendingCheckpoint {
     pub(crate) garbage: Garbage,
     /// The keys that the running checkpoint writes.
     pub(crate) in_flight: BTreeSet<Bytes>,
+    /// The number of logs in the latest checkpoint.
+    pub(crate) synced_logs: usize,
     /// The number of times that an installed snapshot has replaced this member's state.
     pub(crate) replaced: u64,
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use disk::Disk;
 use log::{FileCache, PartitionLog};
 use manifest::Manifest;
-use model::{Mutex, PartitionId, RaftGroupId, TopicId};
+use model::{Inline, Mutex, PartitionId, RaftGroupId, TopicId};
 use serde::de::DeserializeOwned;
 
 use crate::ShardError;
@@ -43,6 +43,7 @@ impl Machine {
         let mut machine = Machine {
             group,
             files: home.files,
+            executor: Arc::new(Inline),
             topics: home.topics,
             manifest: Arc::new(Mutex::new(manifest)),
             applied: None,

@@ -69,7 +69,8 @@ impl Shard {
     pub async fn start(options: Options, journal: Journal, executor: Arc<dyn Executor>) -> Result<Shard, ShardError> {
         let Options { raft, disk, files, dir, topics } = options;
         let all_topics = topics.clone();
-        let machine = Machine::restore(raft.group, ShardStorage { disk: disk.clone(), files, dir, topics })?;
+        let mut machine = Machine::restore(raft.group, ShardStorage { disk: disk.clone(), files, dir, topics })?;
+        machine.executor = executor.clone();
         let (view, health, unsaved) = (machine.view.clone(), machine.health.clone(), machine.unsaved.clone());
         let (producer_queries, stage) = (machine.producer_queries.clone(), machine.stage.clone());
         let spare_objects = machine.spare_objects.clone();
@@ -147,6 +148,11 @@ impl Shard {
     /// Takes a checkpoint: syncs the applied state, writes the manifest, and purges the journal up to that log index.
     pub async fn checkpoint(&self) -> Result<(), RaftError> {
         self.0.group.checkpoint().await
+    }
+
+    /// Returns the number of partitions that had changed before the latest checkpoint.
+    pub fn busy_partitions(&self) -> usize {
+        self.0.unsaved.lock().synced_logs
     }
 
     /// Returns true if old files can only be removed after another checkpoint.

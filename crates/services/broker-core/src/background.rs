@@ -9,7 +9,7 @@ impl Broker {
     pub fn start_tasks(&self) {
         let spawn = |name, task| drop(model::spawn(self.health.crashes.clone().watch(name, task)));
         self.maintenance.start(&spawn);
-        if self.sizes.has_bursts() {
+        if self.sizes.writes_once {
             spawn("write-back", partitions::write_back(self.partitions.clone()).boxed());
         }
         spawn("backup", backup_sync::run_backups(self.backups.clone()).boxed());

@@ -8,13 +8,12 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use model::RaftGroupId;
-use node::Sizes;
 use shard::Shard;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::service::Maintenance;
 
-/// The interval at which the journal's size is checked.
+/// The interval at which the other reasons for a checkpoint are checked: old files, a full disk, and a full journal.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The pause between checkpoints while produce requests are rejected because the last checkpoint freed too little of
@@ -39,34 +38,89 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 
 async fn take_checkpoints(service: &Maintenance) {
     let mut troubles = Troubles::default();
-    let mut taken = Instant::now();
+    let mut schedule = Schedule::at_start(service);
     let started = Instant::now();
     let mut written = Instant::now();
     let mut renewed = Renewal { at: Instant::now(), requests: u64::MAX };
-    while service.tick(CHECK_INTERVAL).await {
+    loop {
+        let is_due = tokio::select! {
+            biased;
+            () = schedule.due(service) => true,
+            is_running = service.tick(CHECK_INTERVAL) => {
+                if !is_running {
+                    return;
+                }
+                schedule.is_urgent(service)
+            }
+        };
         if written.elapsed() >= WRITE_EVERY && service.files.has_buffered() {
             let files = service.files.clone();
             service.env.executor.blocking(Box::new(move || files.write_buffers()));
             written = Instant::now();
         }
-        let live_bytes = service.journal.live_bytes();
-        let mut held_bytes = service.partitions.backpressure.held_bytes(live_bytes);
-        let is_stuck = taken.elapsed() >= RETRY_BACKOFF && service.disk_space.is_behind(live_bytes);
-        if is_stuck || is_due(service, held_bytes, taken) {
-            let written_before = service.journal.stats().bytes;
+        let is_renewal_due = renewed.is_over(service);
+        if is_due || is_renewal_due {
+            let backpressure = &service.partitions.backpressure;
+            let (written_bytes, held_bytes) = (service.journal.written_bytes(), backpressure.held_bytes(service));
             checkpoint_all(service, &mut troubles).await;
-            // Bytes written during the checkpoint don't count toward `held_bytes`, because the next checkpoint can free
-            // them.
-            let new_bytes = service.journal.stats().bytes - written_before;
-            (held_bytes, taken) = (service.journal.live_bytes().saturating_sub(new_bytes), Instant::now());
+            backpressure.checkpointed(written_bytes);
+            schedule = Schedule::after_checkpoint(service, written_bytes, held_bytes);
         }
-        service.partitions.backpressure.set_held_bytes(held_bytes);
-        if renewed.is_over(service) {
-            checkpoint_all(service, &mut troubles).await; // so that the journal needs no old entries
-            service.journal.renew();
+        if is_renewal_due {
+            service.journal.renew(); // after the checkpoint, so that the journal needs no old entries
             renewed = Renewal { at: Instant::now(), requests: service.journal.stats().requests };
         }
         collect_garbage(service, started.elapsed(), &mut troubles).await;
+    }
+}
+
+/// The time of the next checkpoint, in terms of the [bytes that the journal has written](journal::Journal::written_bytes).
+struct Schedule {
+    /// The bytes after which a checkpoint is due, but not before `pause_end`.
+    due_bytes: u64,
+    pause_end: Instant,
+    /// The bytes that end the pause early.
+    latest_bytes: u64,
+    /// The bytes when the last checkpoint began, and the time at which it ended.
+    last_bytes: u64,
+    last_end: Instant,
+}
+
+impl Schedule {
+    fn at_start(service: &Maintenance) -> Self {
+        let missing_bytes = service.sizes.checkpoint_bytes.saturating_sub(service.journal.live_bytes());
+        let due_bytes = service.journal.written_bytes() + missing_bytes;
+        let now = Instant::now();
+        Schedule { due_bytes, pause_end: now, latest_bytes: due_bytes, last_bytes: 0, last_end: now }
+    }
+
+    /// `last_bytes` are the written bytes when the checkpoint began. `held_bytes` are those that the one before could not free.
+    fn after_checkpoint(service: &Maintenance, last_bytes: u64, held_bytes: u64) -> Self {
+        let busy_partitions = service.shards.load().values().map(|here| here.shard.busy_partitions()).sum();
+        let (sizes, now) = (service.sizes, Instant::now());
+        Schedule {
+            due_bytes: last_bytes.saturating_add(sizes.checkpoint_bytes),
+            pause_end: now + sizes.checkpoint_pause(busy_partitions),
+            // Entries that are held for a lagging member leave less room for those that arrive during the checkpoint.
+            latest_bytes: last_bytes.saturating_add(sizes.burst_bytes.saturating_sub(held_bytes / 2)),
+            last_bytes,
+            last_end: now,
+        }
+    }
+
+    /// Waits until the journal has grown enough for a checkpoint.
+    async fn due(&self, service: &Maintenance) {
+        service.journal.written(self.due_bytes).await;
+        timeout_at(self.pause_end, service.journal.written(self.latest_bytes)).await.unwrap_or_default();
+    }
+
+    /// Returns true if writes are delayed or rejected, or will be soon, until a checkpoint frees the journal.
+    fn is_urgent(&self, service: &Maintenance) -> bool {
+        let (journal, disk_space) = (&service.journal, &service.disk_space);
+        let live_bytes = journal.live_bytes();
+        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && disk_space.is_behind(live_bytes);
+        let is_awaited = disk_space.awaits_checkpoint(live_bytes, service.partitions.backpressure.held_bytes(service));
+        is_stuck || is_awaited || (journal.out_of_space() && journal.written_bytes() > self.last_bytes)
     }
 }
 
@@ -85,17 +139,6 @@ impl Renewal {
     }
 }
 
-/// Returns true if a checkpoint would free much of the journal. If the disk has no room for another journal file, any
-/// byte is enough.
-fn is_due(service: &Maintenance, held_bytes: u64, last: Instant) -> bool {
-    let live_bytes = service.journal.live_bytes();
-    let is_burst =
-        last.elapsed() < Sizes::BURST_DURATION && !service.disk_space.awaits_checkpoint(live_bytes, held_bytes);
-    let limit = if is_burst { service.sizes.burst_bytes } else { service.sizes.checkpoint_bytes };
-    let freed_bytes = live_bytes.saturating_sub(held_bytes);
-    freed_bytes > limit || (freed_bytes > 0 && service.journal.out_of_space())
-}
-
 /// Takes a checkpoint of each Raft group, so that the journal can free all earlier entries. Shards that can't write are
 /// omitted, and have logged the reason.
 pub(crate) async fn checkpoint_all(service: &Maintenance, troubles: &mut Troubles) {
@@ -106,8 +149,8 @@ pub(crate) async fn checkpoint_all(service: &Maintenance, troubles: &mut Trouble
         (shard.id(), if shard.health().accepts_writes() { Some(shard.checkpoint().await) } else { None })
     };
     let checkpoints: Vec<_> = shards.values().map(|here| checkpoint(&here.shard)).collect();
-    // During a burst, all that arrives during the checkpoint is written twice. So the shards don't take turns then.
-    let mut results = stream::iter(checkpoints).buffered(if service.sizes.has_bursts() { MAX_CONCURRENT } else { 1 });
+    // If most bytes are written once, those that arrive during the checkpoint are not. So the shards don't take turns then.
+    let mut results = stream::iter(checkpoints).buffered(if service.sizes.writes_once { MAX_CONCURRENT } else { 1 });
     while let Some((id, result)) = results.next().await {
         result.into_iter().for_each(|result| troubles.note(id, result));
     }

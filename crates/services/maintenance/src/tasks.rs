@@ -49,7 +49,12 @@ impl Maintenance {
             tracing::info!("stopped during a compaction, which the next start repeats");
         }
         // The next start replays whatever this checkpoint does not finish in time.
-        if timeout(CHECKPOINT_AT_STOP, checkpoint_all(self, &mut Troubles::default())).await.is_err() {
+        let checkpoint = async {
+            let files = self.files.clone();
+            self.env.blocking(move || files.flush_buffers()).await; // other programs and versions expect whole indexes
+            checkpoint_all(self, &mut Troubles::default()).await;
+        };
+        if timeout(CHECKPOINT_AT_STOP, checkpoint).await.is_err() {
             tracing::info!("stopped without a last checkpoint; the next start replays the journal");
         }
     }

@@ -111,6 +111,25 @@ impl Journal {
         self.handle.shared.counters.live_bytes.load(Ordering::Relaxed)
     }
 
+    /// Waits until a purge has lowered [`live_bytes`](Self::live_bytes), from this call on.
+    pub fn freed(&self) -> impl Future<Output = ()> {
+        self.handle.shared.counters.freed.notified()
+    }
+
+    /// Returns the bytes that were written since the journal was opened.
+    pub fn written_bytes(&self) -> u64 {
+        self.handle.shared.counters.bytes.load(Ordering::SeqCst)
+    }
+
+    /// Waits until [`written_bytes`](Self::written_bytes) has reached `total`. Only one caller may wait at a time.
+    pub async fn written(&self, total: u64) {
+        let counters = &self.handle.shared.counters;
+        counters.awaited_bytes.store(total, Ordering::SeqCst);
+        while self.written_bytes() < total {
+            counters.grown.notified().await;
+        }
+    }
+
     /// Returns the group whose entries keep the oldest file from being recycled, or `None` if only the current file is
     /// needed.
     pub fn oldest_group(&self) -> Option<RaftGroupId> {

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use model::{Histogram, Times};
+use tokio::sync::Notify;
 
 use crate::format::Position;
 
@@ -46,6 +47,11 @@ pub(crate) struct Counters {
     pub(crate) sync_times: Histogram,
     /// Bytes since the oldest entry that is not purged.
     pub(crate) live_bytes: AtomicU64,
+    /// Notifies all listeners when `live_bytes` has shrunk.
+    pub(crate) freed: Notify,
+    /// The value of `bytes` from which on each write notifies `grown`.
+    pub(crate) awaited_bytes: AtomicU64,
+    pub(crate) grown: Notify,
     /// The generation of the current file.
     pub(crate) generation: AtomicU64,
     pub(crate) out_of_space: AtomicBool,
@@ -59,6 +65,19 @@ impl Counters {
     /// Creates the counters of a journal whose last write ends at `end`.
     pub(crate) fn new(end: Position) -> Self {
         Counters { end: end.0.into(), held_from: NOTHING_HELD.into(), ..Counters::default() }
+    }
+
+    pub(crate) fn count_write(&self, bytes: u64) {
+        count(&self.writes, 1);
+        if self.bytes.fetch_add(bytes, Ordering::SeqCst) + bytes >= self.awaited_bytes.load(Ordering::SeqCst) {
+            self.grown.notify_one();
+        }
+    }
+
+    pub(crate) fn set_live_bytes(&self, bytes: u64) {
+        if self.live_bytes.swap(bytes, Ordering::Relaxed) > bytes {
+            self.freed.notify_waiters();
+        }
     }
 
     pub(crate) fn count_sync(&self, time: Duration) {

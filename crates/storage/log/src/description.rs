@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::Hole;
 use crate::PartitionLog;
 use crate::epochs::Epochs;
+use crate::segments::index::IndexTail;
 use crate::segments::name::Kind;
 use crate::segments::segment::SegmentInfo;
 use crate::tiering::SegmentObject;
@@ -30,6 +31,9 @@ pub struct LogDescription {
     pub(crate) epochs: Epochs,
     #[serde(default, rename = "segs")]
     pub(crate) segments: Vec<SegmentInfo>,
+    /// The index entries that the lengths of the last segment include, but its files lack. Only a manifest has any.
+    #[serde(default, rename = "tail", skip_serializing_if = "IndexTail::is_empty")]
+    pub(crate) index_tail: IndexTail,
     /// The holes around which another replica must copy the log. A manifest has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) holes: Vec<Hole>,
@@ -54,7 +58,7 @@ impl LogDescription {
     pub fn delete_records(&mut self) {
         self.log_start = self.next_offset;
         self.epochs.truncate_before(self.next_offset);
-        (self.segments, self.holes) = Default::default();
+        (self.segments, self.index_tail, self.holes) = Default::default();
     }
 
     /// Returns the offset below which this log has no batch on the disk or in the bucket.
@@ -73,8 +77,11 @@ impl LogDescription {
 
     /// Returns the files of the segments that are not in the bucket. `dir` is the log's directory.
     pub fn files(&self, dir: &Path) -> Vec<DescribedFile> {
-        let here = self.segments.iter().filter(|segment| segment.object.is_none());
-        let files = here.flat_map(|segment| {
+        let mut segments = self.segments.clone();
+        if let Some(active) = segments.last_mut() {
+            active.exclude(&self.index_tail);
+        }
+        let files = segments.iter().filter(|segment| segment.object.is_none()).flat_map(|segment| {
             Kind::ALL.map(|kind| DescribedFile {
                 path: kind.path(dir, segment.name()),
                 bytes: segment.bytes_of(kind),

@@ -66,7 +66,8 @@ pub use compaction::{
 };
 pub use description::{DescribedFile, LogDescription};
 pub use error::LogError;
-pub use files::cache::{BUFFER_MEMORY_BYTES, FILES_PER_SEGMENT, FileCache};
+pub use files::cache::{BUFFER_MEMORY_BYTES, FileCache};
+pub use files::open_files::index_descriptors;
 pub use integrity::check::SegmentCheck;
 pub use integrity::fences::{CorruptRange, Hole};
 pub use integrity::file_check::first_corrupt_batch;

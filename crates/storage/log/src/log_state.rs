@@ -11,6 +11,7 @@ use crate::epochs::Epochs;
 use crate::files::open_files::OpenFiles;
 use crate::integrity::fences::Fences;
 use crate::read::warm_offsets::WarmOffsets;
+use crate::segments::index::IndexTail;
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::Segment;
 use crate::write::write_buffer::{BufferMemory, WriteBuffer};
@@ -128,9 +129,8 @@ impl LogState {
         let mut active = self.segments.last()?.clone();
         // The sum includes the headers in the buffer, so the file would look corrupt.
         active.info.header_sum = active.info.header_sum.filter(|_| self.files_end().is_none());
-        active.info.log_bytes -= self.buffer.bytes_of(Kind::Log).len() as u64;
-        active.info.index_bytes -= self.buffer.bytes_of(Kind::OffsetIndex).len() as u64;
-        active.info.time_index_bytes -= self.buffer.bytes_of(Kind::TimeIndex).len() as u64;
+        active.info.log_bytes -= self.buffer.batches().len() as u64;
+        active.info.exclude(&self.buffer.index_tail);
         Some(active)
     }
 
@@ -143,7 +143,7 @@ impl LogState {
     pub(crate) fn drop_buffer(&mut self, memory: &BufferMemory) {
         let buffer = Arc::make_mut(&mut self.buffer);
         buffer.clear(memory, false);
-        buffer.clear_indexes();
+        buffer.index_tail = IndexTail::default();
     }
 }
 

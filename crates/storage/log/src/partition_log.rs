@@ -12,7 +12,9 @@ use crate::files::cache::FileCache;
 use crate::integrity::fences::Fences;
 use crate::log_state::{LogState, SharedLog};
 use crate::read::warm_offsets::WarmOffsets;
+use crate::segments::index::IndexTail;
 use crate::segments::segment::Segment;
+use crate::write::write_buffer::WriteBuffer;
 use crate::{LogDescription, LogSettings};
 
 /// The log of one partition. One thread appends, while any number of threads read.
@@ -37,6 +39,7 @@ impl PartitionLog {
             next_offset: start_offset,
             epochs: Epochs::default(),
             segments: Vec::new(),
+            index_tail: IndexTail::default(),
             holes: Vec::new(),
         };
         let log = Self::restore(files, dir, settings, &empty);
@@ -47,10 +50,12 @@ impl PartitionLog {
     /// Restores the log that a manifest describes, without I/O. The first use compares the files with the description.
     /// The first checkpoint removes bytes that are not described and that the journal replay has not written again.
     pub fn restore(files: Arc<FileCache>, dir: PathBuf, settings: LogSettings, description: &LogDescription) -> Self {
+        let mut buffer = WriteBuffer::default();
+        buffer.index_tail = description.index_tail.clone();
         let state = LogState {
             settings,
             segments: description.segments.iter().map(|info| Segment::new(*info)).collect(),
-            buffer: Arc::default(),
+            buffer: Arc::new(buffer),
             epochs: description.epochs.clone(),
             cleaned_to: description.cleaned_to,
             dropped: Vec::new(),

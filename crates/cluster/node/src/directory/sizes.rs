@@ -7,7 +7,7 @@ use config::{BrokerConfig, Durability, Origin};
 /// By default, the reserve is at most the size of the file system divided by this number.
 const RESERVE_SHARE: u64 = 8;
 
-/// By default, a journal file is at most the size of the file system divided by this number. Unless a member lags,
+/// By default, a journal file is at most the size of the file system divided by this number. Without bursts and lagging members,
 /// there are up to eight files: those that remain after a checkpoint, the current file, the next file, and the spare
 /// files.
 const JOURNAL_FILE_SHARE: u64 = 32;
@@ -21,8 +21,15 @@ const RETAINED_CHECKPOINTS: u64 = 8;
 /// stay well below the size at which produce requests are rejected.
 const BURST_CHECKPOINTS: u64 = 8;
 
-/// The time for which a burst of writes may stay unsynced in the journal. It lets the burst's checkpoint come first.
-const BURST_SYNC_INTERVAL: Duration = Sizes::BURST_DURATION.saturating_add(Duration::from_secs(1));
+/// The pause after a checkpoint, for each partition that it has synced. A sync costs about the same for any small amount of
+/// data, so thousands of partitions need larger checkpoints.
+const PAUSE_PER_PARTITION: Duration = Duration::from_millis(1);
+
+/// The minimum pause after a checkpoint of a broker that [writes most bytes once](Sizes::writes_once).
+const WRITE_ONCE_PAUSE: Duration = Duration::from_secs(4);
+
+/// The time for which the journal of such a broker may stay unsynced. It lets the checkpoint come first.
+const WRITE_ONCE_SYNC_INTERVAL: Duration = WRITE_ONCE_PAUSE.saturating_add(Duration::from_secs(1));
 
 /// The cap on the default number of shards that a broker leads for each replication factor. The default is one shard
 /// per core, up to this number. More shards would share the same disk and gain nothing.
@@ -38,14 +45,15 @@ pub struct Sizes {
     pub reserve_bytes: u64,
     /// The length of a journal file.
     pub journal_file_bytes: u64,
-    /// The live bytes in the journal above which a checkpoint is due.
+    /// The new bytes in the journal above which a checkpoint is due.
     pub checkpoint_bytes: u64,
     /// The journal bytes that checkpoints retain for lagging members on other brokers.
     pub retained_bytes: u64,
-    /// The live bytes in the journal above which a checkpoint is due even if the last one was a moment ago. It is greater
-    /// than `checkpoint_bytes` only for a standalone broker in relaxed mode, whose journal reaches the disk only with the
-    /// entries that arrive during a checkpoint. In a cluster, a vote must not wait for the sync of so many bytes.
+    /// The new bytes in the journal above which a checkpoint is due even during the [pause](Self::checkpoint_pause).
     pub burst_bytes: u64,
+    /// True for a standalone broker in relaxed mode, whose journal reaches the disk only with the entries that arrive during a
+    /// checkpoint. In a cluster, a vote must not wait for the sync of so many bytes.
+    pub writes_once: bool,
 }
 
 impl Sizes {
@@ -57,8 +65,11 @@ impl Sizes {
         self.checkpoint_bytes.saturating_mul(MAX_CHECKPOINTS_BEHIND)
     }
 
-    /// The time after a checkpoint during which [`burst_bytes`](Self::burst_bytes) applies.
-    pub const BURST_DURATION: Duration = Duration::from_secs(4);
+    /// Returns the time after a checkpoint of this many partitions during which [`burst_bytes`](Self::burst_bytes) applies.
+    pub fn checkpoint_pause(self, partitions: usize) -> Duration {
+        let pause = PAUSE_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX);
+        if self.writes_once { pause.max(WRITE_ONCE_PAUSE) } else { pause }
+    }
 
     /// Takes the configured sizes. A size that is not configured is fitted to a file system of `total_bytes`.
     pub(crate) fn new(config: &BrokerConfig, total_bytes: u64) -> Sizes {
@@ -67,23 +78,17 @@ impl Sizes {
             _ => bytes,
         };
         let checkpoint_bytes = size("journal.checkpoint.bytes", config.journal_checkpoint_bytes(), JOURNAL_FILE_SHARE);
-        let burst_bytes = if config.durability() == Durability::Relaxed && config.cluster_config().is_none() {
-            size("journal.burst.bytes", config.journal_burst_bytes(), JOURNAL_FILE_SHARE)
-        } else {
-            0
-        };
+        let burst_bytes = size("journal.burst.bytes", config.journal_burst_bytes(), JOURNAL_FILE_SHARE)
+            .clamp(checkpoint_bytes, checkpoint_bytes.saturating_mul(BURST_CHECKPOINTS));
+        let is_relaxed_alone = config.durability() == Durability::Relaxed && config.cluster_config().is_none();
         Sizes {
-            burst_bytes: burst_bytes.clamp(checkpoint_bytes, checkpoint_bytes.saturating_mul(BURST_CHECKPOINTS)),
+            burst_bytes,
+            writes_once: is_relaxed_alone && burst_bytes > checkpoint_bytes,
             reserve_bytes: size("disk.reserve.bytes", config.disk_reserve_bytes(), RESERVE_SHARE),
             journal_file_bytes: size("journal.file.bytes", config.journal_file_bytes(), JOURNAL_FILE_SHARE),
             checkpoint_bytes,
             retained_bytes: checkpoint_bytes.saturating_mul(RETAINED_CHECKPOINTS),
         }
-    }
-
-    /// Returns true if checkpoints are postponed during a burst of writes.
-    pub fn has_bursts(&self) -> bool {
-        self.burst_bytes > self.checkpoint_bytes
     }
 }
 
@@ -93,7 +98,7 @@ pub(crate) fn journal_options(config: &BrokerConfig, sizes: Sizes) -> journal::O
     let burst_files = (sizes.burst_bytes - sizes.checkpoint_bytes) / sizes.journal_file_bytes * 2;
     journal::Options {
         spare_files: defaults.spare_files + usize::try_from(burst_files).unwrap_or(0),
-        sync_interval: if sizes.has_bursts() { BURST_SYNC_INTERVAL } else { Duration::ZERO },
+        sync_interval: if sizes.writes_once { WRITE_ONCE_SYNC_INTERVAL } else { Duration::ZERO },
         file_bytes: sizes.journal_file_bytes,
         cache_bytes: usize::try_from(config.journal_cache_bytes()).unwrap_or(usize::MAX),
         sync: config.durability() == Durability::Fsync,
@@ -133,12 +138,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_standalone_broker_in_relaxed_mode_has_bursts() {
+    fn only_a_standalone_broker_in_relaxed_mode_writes_once() {
         let burst_mib = |settings: &[&str], total_mib: u64| {
             let set = settings.iter().map(|&setting| setting.to_owned()).collect();
             let config = BrokerConfig::load(&Sources { set, ..Sources::default() }).unwrap();
             let sizes = Sizes::new(&config, total_mib * MIB);
-            sizes.has_bursts().then_some(sizes.burst_bytes / MIB)
+            sizes.writes_once.then_some(sizes.burst_bytes / MIB)
         };
         let relaxed = "durability=relaxed";
         assert_eq!(burst_mib(&[], 1 << 20), None);

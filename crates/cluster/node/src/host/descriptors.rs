@@ -3,7 +3,7 @@
 //! Segment files come first. A client that is rejected connects again later, but a segment that can't be opened stops
 //! the writes to its whole shard.
 
-use log::FILES_PER_SEGMENT;
+use log::index_descriptors;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The descriptors for everything else: journal, manifests, threads, other brokers, and files that are open for a
@@ -47,8 +47,9 @@ impl Descriptors {
     /// Connections get the rest.
     pub fn within(limit: usize) -> Self {
         let remaining = limit.saturating_sub(RESERVED_DESCRIPTORS);
-        let segments = (remaining / 2 / FILES_PER_SEGMENT).clamp(1, MAX_SEGMENTS);
-        Descriptors { segments, connections: remaining.saturating_sub(segments * FILES_PER_SEGMENT) }
+        let half = remaining / 2;
+        let segments = (half - index_descriptors(half)).clamp(1, MAX_SEGMENTS);
+        Descriptors { segments, connections: remaining.saturating_sub(segments + index_descriptors(segments)) }
     }
 
     /// Logs a warning if only few clients can connect.
@@ -83,9 +84,9 @@ mod tests {
             let Descriptors { segments, connections } = Descriptors::within(limit);
             (segments, connections)
         };
-        assert_eq!(shares(1024), (137, 413));
-        assert_eq!(shares(20_000), (3300, 9900));
-        assert_eq!(shares(1 << 20), (16_384, 999_224));
+        assert_eq!(shares(1024), (361, 418));
+        assert_eq!(shares(20_000), (9644, 9900));
+        assert_eq!(shares(1 << 20), (16_384, 1_031_736));
         assert_eq!(shares(100), (1, 0));
     }
 }

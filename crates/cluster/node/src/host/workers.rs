@@ -106,6 +106,10 @@ impl Executor for Workers {
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>) {
         self.threads.blocking(job);
     }
+
+    fn concurrently(&self, threads: usize, work: &(dyn Fn() + Sync)) {
+        self.threads.concurrently(threads, work);
+    }
 }
 
 /// Starts a thread that runs until `work` ends, and returns its runtime.

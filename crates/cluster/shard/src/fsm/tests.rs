@@ -304,6 +304,25 @@ fn a_failed_sync_ends_checkpoints_and_writes_until_a_restart() {
 }
 
 #[test]
+fn concurrent_syncs_cover_every_log_and_notice_a_failure_in_any() {
+    let indexes: Vec<i32> = (2..100).collect();
+    for failing in [None, Some(2), Some(50), Some(99)] {
+        let mut bench = Bench::new();
+        bench.machine.executor = Arc::new(model::Threads);
+        bench.apply(open(0, 0, &indexes));
+        indexes.iter().for_each(|index| assert_eq!(bench.append(*index, &batch(1, b"a")), at(0)));
+        let before: Vec<_> = indexes.iter().map(|index| bench.bytes(*index)).collect();
+        if let Some(index) = failing {
+            bench.disk.fail_syncs(&format!("orders/{index}-"), 1);
+        }
+        assert_eq!(bench.checkpoint().is_err(), failing.is_some());
+        assert_eq!(bench.machine.health.has_failed(), failing.is_some());
+        bench.restart(1);
+        assert_eq!(indexes.iter().map(|index| bench.bytes(*index)).collect::<Vec<_>>(), before, "{failing:?}");
+    }
+}
+
+#[test]
 fn a_checkpoint_that_finds_no_descriptor_is_made_up_for_by_the_next() {
     for opened in ["topics", ".new", "groups/1"] {
         let mut bench = Bench::new();

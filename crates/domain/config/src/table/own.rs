@@ -71,7 +71,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     boolean("http.tls.enable").default("false")
         .works("`true` encrypts the HTTP port with the certificate of the first listener that has one. Logging in from another machine requires it, unless a proxy terminates TLS."),
     long("journal.burst.bytes").default("536870912").at_least(0)
-        .works("Replaces `journal.checkpoint.bytes` under heavy load, on a standalone broker with `durability=relaxed`. Most records then reach the disk only once, in their segments. But the journal is synced only every 5 seconds, so a power cut may lose more. At most 8 times `journal.checkpoint.bytes`; 0 disables it. If unset, at most 1/32 of the file system."),
+        .works("Replaces `journal.checkpoint.bytes` under heavy load on many partitions, so that each is synced less often. A standalone broker with `durability=relaxed` uses it under any heavy load, and then writes most records only once, to their segments. But it syncs the journal only every 5 seconds, so a power cut may lose more. At most 8 times `journal.checkpoint.bytes`; 0 disables it. If unset, at most 1/32 of the file system."),
     long("journal.cache.bytes").default("33554432").at_least(1_048_576)
         .works("Memory for the newest journal entries of each Raft group. Followers get their entries from there. If unset, all groups together take at most 1/8 of the memory limit."),
     long("journal.checkpoint.bytes").default("67108864").at_least(1_048_576)

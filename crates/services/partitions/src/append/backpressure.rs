@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use node::Node;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
@@ -21,26 +22,24 @@ const MAX_DELAY: Duration = Duration::from_secs(2);
 /// The state that delayed requests wait for.
 #[derive(Default)]
 pub struct Backpressure {
-    /// The bytes of the journal that the last checkpoint could not free.
-    held_bytes: AtomicU64,
+    /// The bytes that the journal had written when the last finished checkpoint began.
+    checkpointed_bytes: AtomicU64,
     progress: Notify,
 }
 
 impl Backpressure {
-    /// Records the bytes of the journal that checkpoints can't free, and lets delayed requests look at the journal again.
-    pub fn set_held_bytes(&self, bytes: u64) {
-        self.held_bytes.store(bytes, Ordering::Relaxed);
+    /// Records the end of a checkpoint, and lets delayed requests look at the journal again. `written_bytes` are those of the
+    /// journal when the checkpoint began.
+    pub fn checkpointed(&self, written_bytes: u64) {
+        self.checkpointed_bytes.store(written_bytes, Ordering::Relaxed);
         self.progress.notify_waiters();
     }
 
-    /// Returns the bytes that checkpoints can't free, which are at most the journal's `live_bytes`. A checkpoint ends just
-    /// before its purge takes effect, and fast producers refill the journal soon after. So each request looks.
-    pub fn held_bytes(&self, live_bytes: u64) -> u64 {
-        let held_bytes = self.held_bytes.load(Ordering::Relaxed);
-        if live_bytes < held_bytes {
-            self.held_bytes.fetch_min(live_bytes, Ordering::Relaxed);
-        }
-        held_bytes.min(live_bytes)
+    /// Returns the bytes of the journal that are older than the last checkpoint, which therefore could not free them.
+    pub fn held_bytes(&self, node: &Node) -> u64 {
+        let journal = &node.journal;
+        let new_bytes = journal.written_bytes().saturating_sub(self.checkpointed_bytes.load(Ordering::Relaxed));
+        journal.live_bytes().saturating_sub(new_bytes)
     }
 }
 
@@ -52,11 +51,15 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
     let begun = Instant::now();
     let caught_up = async {
         loop {
-            let progress = service.backpressure.progress.notified();
+            let (progress, freed) = (service.backpressure.progress.notified(), service.journal.freed());
             if !is_disk_behind(service) {
                 return;
             }
-            progress.await;
+            tokio::select! {
+                biased;
+                () = progress => {}
+                () = freed => {}
+            }
         }
     };
     Box::pin(timeout(MAX_DELAY, caught_up)).await.unwrap_or_default(); // boxed, so that a request's future stays small
@@ -64,10 +67,9 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
 }
 
 fn is_disk_behind(service: &Partitions) -> bool {
-    let live_bytes = service.journal.live_bytes();
-    let held_bytes = service.backpressure.held_bytes(live_bytes);
+    let held_bytes = service.backpressure.held_bytes(service);
     service.files.write_back().backlog_bytes() > MAX_BACKLOG_BYTES
-        || service.disk_space.awaits_checkpoint(live_bytes, held_bytes)
+        || service.disk_space.awaits_checkpoint(service.journal.live_bytes(), held_bytes)
 }
 
 /// Writes segments back to the disk until the broker stops.

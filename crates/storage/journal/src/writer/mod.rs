@@ -321,8 +321,7 @@ impl Writer {
         shared.queue.written(batch.entry_bytes, &self.waiting);
         // A successful write clears `out_of_space`, unless the next file is still not ready.
         shared.counters.out_of_space.fetch_and(!self.space.next_is_ready(), Ordering::Relaxed);
-        count(&shared.counters.writes, 1);
-        count(&shared.counters.bytes, batch.padded_bytes());
+        shared.counters.count_write(batch.padded_bytes());
         count(&shared.counters.requests, batch.dones.len() as u64);
     }
 

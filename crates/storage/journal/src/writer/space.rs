@@ -245,7 +245,7 @@ impl Space {
             let start = if end.generation() == from.generation() { from.offset() } else { 0 };
             end.offset() - start
         });
-        self.shared.counters.live_bytes.store(live.sum(), Ordering::Relaxed);
+        self.shared.counters.set_live_bytes(live.sum());
         self.shared.counters.generation.store(self.current.generation.into(), Ordering::Relaxed);
         let written = Position(self.shared.counters.end.load(Ordering::Acquire));
         let kept_from = self.first_kept(from.generation().min(written.generation()));

@@ -14,10 +14,6 @@ use crate::write::flush::Cause;
 use crate::write::write_back::WriteBack;
 use crate::write::write_behind::WriteBehind;
 
-/// The maximum number of files that an open segment needs. The broker computes the capacity of the cache from its limit
-/// of open files.
-pub const FILES_PER_SEGMENT: usize = 3;
-
 /// Memory for the write buffers of all logs, which hold their newest batches. With 10,000 partitions each gets 6 KiB,
 /// so that one write still covers many small batches.
 pub const BUFFER_MEMORY_BYTES: usize = 64 << 20;
@@ -88,13 +84,25 @@ impl FileCache {
         self.buffered.lock().push(Arc::downgrade(log));
     }
 
-    /// Writes the write buffers of all logs. Blocks.
+    /// Writes the buffered batches of all logs, and the index entries of those without an append since the last call. The
+    /// entries of a busy log wait, because each checkpoint would have to sync them. Blocks.
     pub fn write_buffers(&self) {
         let logs = std::mem::take(&mut *self.buffered.lock());
         for log in logs.iter().filter_map(Weak::upgrade) {
-            // Done before the flush, so that an append during the flush lists the log again.
-            Arc::make_mut(&mut log.state().buffer).unlist();
-            log.try_to_write_buffer(Cause::Flush);
+            // Done before the write, so that an append during the write lists the log again.
+            let is_busy = Arc::make_mut(&mut log.state().buffer).begin_round();
+            if is_busy {
+                self.list_buffered(&log);
+            }
+            log.try_to_write_buffer(&log.write_lock(), if is_busy { Cause::Batches } else { Cause::Flush });
+        }
+    }
+
+    /// Writes the buffers of all logs completely. Blocks.
+    pub fn flush_buffers(&self) {
+        let logs = self.buffered.lock().clone();
+        for log in logs.iter().filter_map(Weak::upgrade) {
+            log.try_to_write_buffer(&log.write_lock(), Cause::Flush);
         }
     }
 

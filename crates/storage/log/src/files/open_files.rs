@@ -18,6 +18,17 @@ use crate::write::write_buffer::BufferMemory;
 /// has synced since. Each open adds about one unsynced segment, so checking two makes the queue shrink.
 const UNSYNCED_PER_OPEN: usize = 2;
 
+/// The maximum number of offset indexes that stay open. A reader of another index opens it for each look-up.
+const MAX_OPEN_INDEXES: usize = 256;
+
+/// Returns the number of descriptors that a cache of this many segments needs for indexes. Each segment needs one more.
+pub fn index_descriptors(segments: usize) -> usize {
+    (segments / 8).min(MAX_OPEN_INDEXES)
+}
+
+/// The permission to keep an index open. The slots in use are counted by the references.
+pub(crate) type IndexSlot = Arc<()>;
+
 /// The most recently used segments of all logs, whose files stay open.
 ///
 /// Segments hold weak references to their open files, so that a log needs no look-up. The clock algorithm (second
@@ -30,6 +41,7 @@ pub(crate) struct OpenFiles {
     disk: Arc<dyn Disk>,
     capacity: usize,
     open: Mutex<OpenSegments>,
+    index_slots: IndexSlot,
     /// The memory for the newest batches of all logs.
     pub(crate) buffer_memory: BufferMemory,
     pub(crate) write_back: WriteBack,
@@ -52,6 +64,7 @@ impl OpenFiles {
             disk,
             capacity: capacity.max(1),
             open: Mutex::default(),
+            index_slots: IndexSlot::default(),
             write_back: WriteBack::default(),
             buffer_memory: BufferMemory::new(buffer_bytes),
             remote: OnceLock::new(),
@@ -70,6 +83,12 @@ impl OpenFiles {
     /// Returns the number of open segments.
     pub(crate) fn count(&self) -> usize {
         self.open.lock().len()
+    }
+
+    /// Returns a slot for an open index, if one is free.
+    pub(crate) fn index_slot(&self) -> Option<IndexSlot> {
+        let slot = self.index_slots.clone();
+        (Arc::strong_count(&slot) - 1 <= index_descriptors(self.capacity)).then_some(slot)
     }
 
     /// Opens the files of a segment. Closes another segment if too many are open. `sync_failed` is set if bytes of this
@@ -138,8 +157,9 @@ impl OpenSegments {
                 Some(oldest) if oldest.take_used() => self.ring.push_back(oldest),
                 Some(oldest) if oldest.is_unsynced() => self.unsynced.push_back(oldest),
                 Some(oldest) => evicted.push(oldest),
-                // Only unsynced segments are left.
-                None => evicted.extend(self.unsynced.pop_front()),
+                // Only unsynced segments are left. Producers write to partitions in turn, so the oldest is needed next.
+                // Closing that one would make every append wait for a sync.
+                None => evicted.extend(self.unsynced.pop_back()),
             }
         }
         self.ring.push_back(segment);

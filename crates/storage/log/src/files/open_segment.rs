@@ -3,13 +3,14 @@
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use disk::{Chunk, Disk, File, Map, Open};
+use disk::{Chunk, File, Map, Open};
 use model::Mutex;
 
 use crate::LogError;
+use crate::files::open_files::{IndexSlot, OpenFiles};
 use crate::files::read_ahead::{distrust_uncached, is_range_cached, read_into_cache};
 use crate::files::trusted::TrustedRanges;
 use crate::segments::name::{Kind, Name};
@@ -23,13 +24,15 @@ pub(crate) struct OpenSegment {
     pub(crate) dir: Arc<Path>,
     pub(crate) name: Name,
     pub(crate) log: Arc<dyn File>,
-    offset_index: OnceLock<Arc<dyn File>>,
-    time_index: OnceLock<Arc<dyn File>>,
+    /// The offset index, if it has got one of the slots for open indexes. Each fetch of a replay reads it.
+    offset_index: Mutex<Option<(Arc<dyn File>, IndexSlot)>>,
+    /// The offset index and the time index of a segment in the bucket.
+    remote_indexes: Option<[Arc<dyn File>; 2]>,
     map: Mutex<Option<Mapping>>,
     /// True if the segment was used since `OpenFiles` last considered it for eviction.
     used: AtomicBool,
-    /// A bit for each [`Kind`] of file that was written through this handle and not synced since.
-    unsynced: AtomicU8,
+    /// True if batches were written through this handle, and not synced since.
+    unsynced: AtomicBool,
     /// `sync_failed` of the [log](crate::log_state::SharedLog).
     sync_failed: Arc<Mutex<bool>>,
     places: Mutex<ReadPositions>,
@@ -48,20 +51,20 @@ impl OpenSegment {
             dir,
             name,
             log,
-            offset_index: OnceLock::new(),
-            time_index: OnceLock::new(),
+            offset_index: Mutex::new(None),
+            remote_indexes: None,
             map: Mutex::new(None),
             used: AtomicBool::new(true),
-            unsynced: AtomicU8::new(0),
+            unsynced: AtomicBool::new(false),
             sync_failed,
             places: Mutex::default(),
             trusted: TrustedRanges::default(),
         }
     }
 
-    /// Sets index files that are open already.
+    /// Sets the indexes of a segment in the bucket.
     pub(crate) fn with_indexes(mut self, offset_index: Arc<dyn File>, time_index: Arc<dyn File>) -> Self {
-        (self.offset_index, self.time_index) = (offset_index.into(), time_index.into());
+        self.remote_indexes = Some([offset_index, time_index]);
         self
     }
 
@@ -75,51 +78,47 @@ impl OpenSegment {
         self.used.swap(false, Ordering::Relaxed)
     }
 
-    /// Returns a file of the segment. Creates a missing index file, since an index can be rebuilt.
-    pub(crate) fn file(&self, kind: Kind, disk: &dyn Disk) -> Result<&Arc<dyn File>, LogError> {
-        let cell = match kind {
-            Kind::Log => return Ok(&self.log),
-            Kind::OffsetIndex => &self.offset_index,
-            Kind::TimeIndex => &self.time_index,
-        };
-        if let Some(file) = cell.get() {
-            return Ok(file);
+    /// Returns an index of the segment. Creates a missing file, since an index can be rebuilt.
+    pub(crate) fn index(&self, kind: Kind, files: &OpenFiles) -> Result<Arc<dyn File>, LogError> {
+        let is_offset_index = kind == Kind::OffsetIndex;
+        if let Some([offset_index, time_index]) = &self.remote_indexes {
+            return Ok(if is_offset_index { offset_index.clone() } else { time_index.clone() });
+        }
+        if is_offset_index && let Some((file, _)) = &*self.offset_index.lock() {
+            return Ok(file.clone());
         }
         let path = kind.path(&self.dir, self.name);
-        let file = disk.open(&path, Open::Create).map_err(LogError::io(&path))?;
-        Ok(cell.get_or_init(|| file))
+        let file = files.disk().open(&path, Open::Create).map_err(LogError::io(&path))?;
+        if is_offset_index && let Some(slot) = files.index_slot() {
+            *self.offset_index.lock() = Some((file.clone(), slot));
+        }
+        Ok(file)
     }
 
-    /// Marks a file as unsynced. Call this after the write, since a concurrent sync may have missed the write.
-    pub(crate) fn wrote(&self, kind: Kind) {
-        if self.unsynced.load(Ordering::Acquire) & kind.bit() == 0 {
-            self.unsynced.fetch_or(kind.bit(), Ordering::AcqRel);
-        }
+    /// Closes the offset index, since another file may have its name now.
+    pub(crate) fn close_index(&self) {
+        self.offset_index.lock().take();
+    }
+
+    /// Marks the batches as unsynced. Call this after the write, since a concurrent sync may have missed the write.
+    pub(crate) fn wrote(&self) {
+        self.unsynced.store(true, Ordering::Release);
     }
 
     /// Counts all bytes as synced, since no checkpoint will rely on them.
     pub(crate) fn forget_unsynced(&self) {
-        self.unsynced.store(0, Ordering::Release);
+        self.unsynced.store(false, Ordering::Release);
     }
 
     pub(crate) fn is_unsynced(&self) -> bool {
-        self.unsynced.load(Ordering::Acquire) != 0
+        self.unsynced.load(Ordering::Acquire)
     }
 
-    /// Returns a file to be synced now, if it is open. What was written before counts as synced from here on, so the
-    /// caller must set `sync_failed` if the sync fails.
-    pub(crate) fn to_sync(&self, kind: Kind) -> Option<Arc<dyn File>> {
-        self.unsynced.fetch_and(!kind.bit(), Ordering::AcqRel);
-        self.if_open(kind)
-    }
-
-    /// Returns a file of the segment if it is open.
-    fn if_open(&self, kind: Kind) -> Option<Arc<dyn File>> {
-        match kind {
-            Kind::Log => Some(self.log.clone()),
-            Kind::OffsetIndex => self.offset_index.get().cloned(),
-            Kind::TimeIndex => self.time_index.get().cloned(),
-        }
+    /// Returns the `.log` file, to be synced now. What was written before counts as synced from here on, so the caller
+    /// must set `sync_failed` if the sync fails.
+    pub(crate) fn to_sync(&self) -> Arc<dyn File> {
+        self.unsynced.swap(false, Ordering::AcqRel);
+        self.log.clone()
     }
 
     /// Returns true if the page cache holds a range of the `.log` file. Otherwise the bytes that now come from the disk
@@ -169,19 +168,16 @@ impl OpenSegment {
 }
 
 impl Drop for OpenSegment {
-    /// Syncs the files that no checkpoint has synced, see [`OpenFiles`](crate::files::open_files::OpenFiles). A checkpoint reads
+    /// Syncs the batches that no checkpoint has synced, see [`OpenFiles`](crate::files::open_files::OpenFiles). A checkpoint reads
     /// `sync_failed` after its own syncs, so the lock is kept until the result is known.
     fn drop(&mut self) {
-        let unsynced = *self.unsynced.get_mut();
-        if unsynced == 0 {
+        if !self.is_unsynced() {
             return;
         }
         let mut sync_failed = self.sync_failed.lock();
-        for kind in Kind::ALL.into_iter().filter(|kind| unsynced & kind.bit() != 0) {
-            if let Some(Err(error)) = self.if_open(kind).map(|file| file.sync_data()) {
-                tracing::error!(file = %kind.path(&self.dir, self.name).display(), %error, "a closed file is not synced");
-                *sync_failed = true;
-            }
+        if let Err(error) = self.log.sync_data() {
+            tracing::error!(file = %Kind::Log.path(&self.dir, self.name).display(), %error, "a closed file is not synced");
+            *sync_failed = true;
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::LogError;
 use crate::log_state::{Leftover, SharedLog};
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::Segment;
+use crate::write::flush::Cause;
 
 impl SharedLog {
     /// Prepares the log for a reader. Takes `write_lock` only at the first use.
@@ -27,7 +28,7 @@ impl SharedLog {
     /// [leftovers](Leftover).
     ///
     /// Nothing is synced here: after a crash this function runs again.
-    pub(crate) fn prepare(&self, _write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
+    pub(crate) fn prepare(&self, write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
         if self.prepared.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -35,6 +36,7 @@ impl SharedLog {
         let entries = match disk.list(&self.dir) {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                self.state().drop_buffer(&self.files.buffer_memory); // index entries without their files
                 self.prepared.store(true, Ordering::Release);
                 return Ok(());
             }
@@ -43,10 +45,10 @@ impl SharedLog {
         // The files of the directory with their lengths. The described ones are taken out first.
         let mut undescribed: BTreeMap<String, u64> =
             entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| (entry.name, entry.len)).collect();
-        let (mut segments, dropped) = {
+        let (mut segments, active, dropped) = {
             let state = self.state();
             // The durable manifest may still name segments that were dropped since.
-            (state.segments.clone(), state.dropped.clone())
+            (state.segments.clone(), state.active_in_files().map(|active| active.info), state.dropped.clone())
         };
         let (mut leftovers, end) = (Vec::new(), self.log_end.load(Ordering::Acquire));
         for segment in &mut segments {
@@ -54,9 +56,10 @@ impl SharedLog {
             segment.is_here =
                 segment.info.object.is_none() || log.is_some_and(|bytes| *bytes >= segment.info.log_bytes);
             let kinds: &[Kind] = if segment.is_here { &Kind::ALL } else { &[] };
+            let in_files = active.filter(|active| active.name() == segment.name()).unwrap_or(segment.info);
             for &kind in kinds {
                 let bytes = undescribed.remove(&kind.file_name(segment.name())).unwrap_or(0);
-                if self.check_length(segment, kind, bytes) {
+                if self.check_length(segment, kind, bytes, in_files.bytes_of(kind)) {
                     leftovers.push(Leftover { name: segment.name(), kind, bytes });
                 }
             }
@@ -82,14 +85,15 @@ impl SharedLog {
         state.new_dir |= segments.is_empty();
         state.segments = segments;
         state.leftovers = leftovers;
+        drop(state);
         self.prepared.store(true, Ordering::Release);
+        self.try_to_write_buffer(write_lock, Cause::Flush); // the index entries from the manifest
         Ok(())
     }
 
     /// Returns true if a file is longer than described. If it is too short, marks the segment: the next append starts a
     /// new segment, or the next read rebuilds the indexes.
-    fn check_length(&self, segment: &mut Segment, kind: Kind, bytes: u64) -> bool {
-        let described = segment.info.bytes_of(kind);
+    fn check_length(&self, segment: &mut Segment, kind: Kind, bytes: u64, described: u64) -> bool {
         if bytes < described {
             let file = kind.path(&self.dir, segment.name());
             tracing::warn!(file = %file.display(), bytes, described, "a file is shorter than at the last checkpoint");

@@ -7,7 +7,7 @@
 use std::io::IoSlice;
 use std::sync::MutexGuard;
 
-use disk::File;
+use disk::{File, Open};
 use record::BatchView;
 
 use crate::log_state::SharedLog;
@@ -53,11 +53,11 @@ impl SharedLog {
         let indexes = Indexes::of(self.scan(&segment, &*open.log), &*open.log, &segment.info, &settings, is_active);
         for (kind, bytes) in [(Kind::OffsetIndex, &indexes.offsets), (Kind::TimeIndex, &indexes.times)] {
             let path = kind.path(&self.dir, name);
-            let file = open.file(kind, &**self.files.disk())?;
+            let file = self.files.disk().open(&path, Open::Create).map_err(LogError::io(&path))?;
             file.set_len(0).map_err(LogError::io(&path))?;
             file.write_all_at(&[IoSlice::new(bytes)], 0).map_err(LogError::io(&path))?;
-            open.wrote(kind);
         }
+        open.close_index();
         self.install(name, &indexes)
     }
 

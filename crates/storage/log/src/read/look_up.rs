@@ -172,8 +172,8 @@ impl SharedLog {
         if segment.info.index_bytes == 0 || segment.needs_indexes {
             return Ok(None);
         }
-        let file = open.file(Kind::OffsetIndex, &**self.files.disk())?;
-        last_where(&**file, segment.info.index_bytes, guess, holds)
+        let file = open.index(Kind::OffsetIndex, &self.files)?;
+        last_where(&*file, segment.info.index_bytes, guess, holds)
             .map_err(self.io_error(Kind::OffsetIndex, segment.name()))
     }
 
@@ -200,12 +200,12 @@ impl SharedLog {
 
     fn next_by_index(&self, segment: &Segment, position: u64) -> Option<i64> {
         let open = self.if_open(segment.name())?;
-        let file = open.file(Kind::OffsetIndex, &**self.files.disk()).ok()?;
+        let file = open.index(Kind::OffsetIndex, &self.files).ok()?;
         let before = self.last_entry_up_to(segment, &open, position).ok()?;
         let first = before.map_or(0, |(place, _)| place + 1);
         let mut scan = self.scan(segment, &*open.log);
         (first..segment.info.index_bytes / OFFSET_ENTRY_BYTES).take(MAX_ENTRIES_TRIED).find_map(|place| {
-            let entry: OffsetEntry = entry_at(&**file, place).ok()?;
+            let entry: OffsetEntry = entry_at(&*file, place).ok()?;
             confirm(&mut scan, segment, entry).ok()?;
             Some(scan.at(u64::from(entry.position)).ok()??.head.base_offset())
         })

@@ -104,9 +104,9 @@ impl SharedLog {
         if info.time_index_bytes == 0 || segment.needs_indexes {
             return Ok(None);
         }
-        let file = open.file(Kind::TimeIndex, &**self.files.disk())?;
+        let file = open.index(Kind::TimeIndex, &self.files)?;
         let entry =
-            last_where(&**file, info.time_index_bytes, NEAR_END, |entry: &TimeEntry| entry.timestamp <= timestamp)
+            last_where(&*file, info.time_index_bytes, NEAR_END, |entry: &TimeEntry| entry.timestamp <= timestamp)
                 .map_err(self.io_error(Kind::TimeIndex, info.name()))?;
         let Some((_, entry)) = entry else { return Ok(None) };
         let offset = info.base_offset + i64::from(entry.relative_offset);

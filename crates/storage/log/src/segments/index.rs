@@ -7,6 +7,9 @@
 use std::io;
 
 use disk::File;
+use serde::{Deserialize, Serialize};
+
+use crate::segments::name::Kind;
 
 /// Bytes of an entry in `.index`: offset relative to the segment's base offset (4), position in the `.log` file (4).
 pub(crate) const OFFSET_ENTRY_BYTES: u64 = 8;
@@ -32,6 +35,43 @@ pub(crate) struct OffsetEntry {
 pub(crate) struct TimeEntry {
     pub(crate) timestamp: i64,
     pub(crate) relative_offset: u32,
+}
+
+/// The newest entries of the active segment's indexes, which are not in its files yet. A manifest stores them, so that a
+/// checkpoint need not write and sync two more files for a few bytes.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct IndexTail {
+    #[serde(rename = "i", with = "serde_bytes")]
+    offsets: Vec<u8>,
+    #[serde(rename = "t", with = "serde_bytes")]
+    times: Vec<u8>,
+}
+
+impl IndexTail {
+    pub(crate) fn push_offset(&mut self, entry: OffsetEntry) {
+        self.offsets.extend_from_slice(&entry.encode());
+    }
+
+    pub(crate) fn push_time(&mut self, entry: TimeEntry) {
+        self.times.extend_from_slice(&entry.encode());
+    }
+
+    /// Returns the bytes that follow those in the file of this kind.
+    pub(crate) fn bytes_of(&self, kind: Kind) -> &[u8] {
+        match kind {
+            Kind::Log => &[],
+            Kind::OffsetIndex => &self.offsets,
+            Kind::TimeIndex => &self.times,
+        }
+    }
+
+    pub(crate) fn offset_entries(&self) -> usize {
+        self.offsets.len() / OffsetEntry::BYTES
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.offsets.is_empty() && self.times.is_empty()
+    }
 }
 
 /// An entry of either index.

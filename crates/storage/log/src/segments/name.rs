@@ -18,11 +18,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     pub(crate) const ALL: [Kind; 3] = [Kind::Log, Kind::OffsetIndex, Kind::TimeIndex];
-
-    /// Returns this kind as one bit of a set.
-    pub(crate) fn bit(self) -> u8 {
-        1 << self as u8
-    }
+    pub(crate) const INDEXES: [Kind; 2] = [Kind::OffsetIndex, Kind::TimeIndex];
 
     fn suffix(self) -> &'static str {
         match self {

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::files::open_segment::OpenSegment;
 use crate::segments::header_sum::HeaderSum;
-use crate::segments::index::{OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES};
+use crate::segments::index::{IndexTail, OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES};
 use crate::segments::name::{Kind, Name};
 use crate::settings::LogSettings;
 
@@ -136,6 +136,12 @@ impl SegmentInfo {
         }
     }
 
+    /// Shortens the indexes by the entries that their files lack.
+    pub(crate) fn exclude(&mut self, tail: &IndexTail) {
+        self.index_bytes -= tail.bytes_of(Kind::OffsetIndex).len() as u64;
+        self.time_index_bytes -= tail.bytes_of(Kind::TimeIndex).len() as u64;
+    }
+
     /// Returns true if the batch must go to a new segment, like Kafka's `LogSegment.shouldRoll`. The result depends on
     /// replicated state only.
     pub(crate) fn must_roll_for(&self, batch: &IncomingBatch, settings: &LogSettings, roll_after_ms: i64) -> bool {
@@ -185,7 +191,7 @@ pub(crate) struct Segment {
     pub(crate) info: SegmentInfo,
     /// The segment's open files, while the file cache keeps them.
     pub(crate) open: Weak<OpenSegment>,
-    /// True for each kind of file that was written since the last checkpoint.
+    /// True for each kind of file that the next checkpoint must sync.
     pub(crate) dirty: [bool; 3],
     /// True if an index file is missing or too short, or led to a wrong batch.
     pub(crate) needs_indexes: bool,

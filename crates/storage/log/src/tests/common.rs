@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::{FileCache, LogError, LogSettings, PartitionLog};
+use crate::{FileCache, LogDescription, LogError, LogSettings, PartitionLog};
 use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
 use record::{BatchBuilder, BatchHeader, BatchView, HEADER_BYTES};
@@ -41,6 +41,14 @@ pub(super) fn fill(log: &PartitionLog, batches: usize, value_bytes: usize) -> Ve
         append(log, batch);
     }
     filled
+}
+
+/// Takes a checkpoint with whole index files, as a clean stop does.
+pub(super) fn stop(log: &PartitionLog) -> LogDescription {
+    log.files.flush_buffers();
+    let (description, job) = log.begin_checkpoint();
+    job.run().unwrap();
+    description
 }
 
 pub(super) fn files(disk: &SimDisk) -> Arc<FileCache> {

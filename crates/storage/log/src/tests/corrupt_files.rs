@@ -11,9 +11,7 @@ use crate::{LogDescription, LogError, LogSettings, PartitionLog, ReadRange};
 fn one_segment(disk: &SimDisk) -> (Vec<Bytes>, LogDescription) {
     let log = new_log(disk, settings());
     let batches = fill(&log, 40, 110);
-    let (description, job) = log.begin_checkpoint();
-    job.run().unwrap();
-    (batches, description)
+    (batches, stop(&log))
 }
 
 fn settings() -> LogSettings {
@@ -118,7 +116,7 @@ fn disk_differs(disk: &SimDisk, name: &str, batches: &[Bytes]) -> bool {
     let fresh = new_disk(2);
     let log = new_log(&fresh, settings());
     batches.iter().for_each(|batch| append(&log, batch));
-    log.begin_checkpoint().1.run().unwrap();
+    stop(&log);
     file(&fresh, &path(name)) != file(disk, &path(name))
 }
 

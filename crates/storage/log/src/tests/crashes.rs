@@ -325,8 +325,7 @@ fn leftovers_of_a_crash_are_not_read_and_the_first_checkpoint_removes_them() {
     let settings = LogSettings { segment_bytes: 1 << 20, ..small() };
     let log = PartitionLog::create(files_without_buffers(&disk), DIR.into(), settings, 0);
     fill(&log, 10, 100);
-    let (description, job) = log.begin_checkpoint();
-    job.run().unwrap();
+    let description = stop(&log);
     let described = contents(&disk, DIR);
     fill(&log, 10, 100);
     assert!(contents(&disk, DIR) != described);
@@ -394,6 +393,7 @@ fn files_of_dropped_segments_stay_until_the_caller_removes_them() {
     let dropped = log.take_dropped();
     assert!(!dropped.is_empty() && log.take_dropped().is_empty());
     remove(&disk, dropped).unwrap();
+    stop(&log);
     assert_eq!(contents(&disk, DIR).len() as u64 / 3, log.segments() as u64);
 }
 

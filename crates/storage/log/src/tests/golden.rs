@@ -38,9 +38,7 @@ fn golden_log(disk: &disk::SimDisk) -> PartitionLog {
 #[test]
 fn files_are_written_as_ever() {
     let disk = new_disk(1);
-    let (description, job) = golden_log(&disk).begin_checkpoint();
-    job.run().unwrap();
-    let description = rmp_serde::to_vec_named(&description).unwrap();
+    let description = rmp_serde::to_vec_named(&stop(&golden_log(&disk))).unwrap();
     let written = contents(&disk, DIR);
     if let Ok(dir) = std::env::var("WRITE_GOLDEN_FILES_TO") {
         for (name, bytes) in &written {
@@ -51,6 +49,16 @@ fn files_are_written_as_ever() {
     let written: Vec<(&str, &[u8])> = written.iter().map(|(name, bytes)| (&name[..], &bytes[..])).collect();
     assert_eq!(written, FILES);
     assert_eq!(description, DESCRIPTION);
+}
+
+#[test]
+fn index_entries_that_the_files_lack_are_described_as_ever() {
+    let disk = new_disk(1);
+    let (description, job) = golden_log(&disk).begin_checkpoint();
+    job.run().unwrap();
+    let (offsets, times) = (FILES[3].1, FILES[5].1);
+    let tail = [b"\xa4tail\x82\xa1i\xc4\x08", offsets, b"\xa1t\xc4\x0c", times].concat();
+    assert!(rmp_serde::to_vec_named(&description).unwrap().ends_with(&tail));
 }
 
 #[test]

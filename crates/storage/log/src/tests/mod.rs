@@ -8,6 +8,7 @@ mod corrupt_files;
 mod crashes;
 mod golden;
 mod holes;
+mod many_logs;
 mod newest_batches;
 mod reading;
 mod repair;

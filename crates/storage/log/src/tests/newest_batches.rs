@@ -94,6 +94,7 @@ fn the_tails_of_all_logs_are_written_when_the_broker_asks() {
         assert!(files.has_buffered());
         files.write_buffers();
         assert_eq!(file(&disk, &path("00000000000000000000.log")), read(&log, 0, usize::MAX));
+        files.write_buffers();
     }
     fill(&log, 10, 100);
     log.delete_all_files().unwrap();

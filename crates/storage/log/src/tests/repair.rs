@@ -24,8 +24,7 @@ fn replicas() -> ([SimDisk; 2], [PartitionLog; 2], u64) {
     let logs = [0, 1].map(|replica: usize| {
         let log = new_log(&disks[replica], settings());
         second = fill(&log, BATCHES as usize, 150)[0].len() as u64;
-        let (_, job) = log.begin_checkpoint();
-        job.run().unwrap();
+        stop(&log);
         log
     });
     assert!(logs[0].segments() > 1);

@@ -77,7 +77,7 @@ impl SharedLog {
             self.copy(&path, here - from, &Kind::Log.path(&self.dir, name), here)?;
         }
         let mut extended = Segment { open: segment.open.clone(), ..Segment::new(plan.theirs) };
-        for kind in [Kind::OffsetIndex, Kind::TimeIndex] {
+        for kind in Kind::INDEXES {
             match self.staged_index(plan, kind, staged, tag) {
                 Some(path) => self.copy(&path, 0, &kind.path(&self.dir, name), 0)?,
                 None => extended.needs_indexes |= plan.theirs.bytes_of(kind) > 0,
@@ -96,7 +96,7 @@ impl SharedLog {
         segment.info.digits = name.digits;
         let log = file_name(theirs, Kind::Log, 0, if plan.is_pristine { "" } else { tag });
         let log = staged.whole(&log, plan.theirs.log_bytes).ok_or_else(|| self.not_fetched(theirs))?;
-        let moves = [Kind::OffsetIndex, Kind::TimeIndex].map(|kind| (kind, self.staged_index(plan, kind, staged, tag)));
+        let moves = Kind::INDEXES.map(|kind| (kind, self.staged_index(plan, kind, staged, tag)));
         for (kind, path) in moves.into_iter().chain([(Kind::Log, Some(log))]) {
             match path {
                 Some(path) => self.link(&path, &kind.path(&self.dir, name))?,

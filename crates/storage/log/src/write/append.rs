@@ -51,7 +51,7 @@ impl PartitionLog {
         if buffer.is_newly_listed {
             self.files.list_buffered(&self.shared);
         }
-        if buffer.has_become_full {
+        if buffer.is_newly_queued {
             self.files.write_behind().add(&self.shared);
         }
         Ok(())
@@ -69,7 +69,7 @@ impl PartitionLog {
 /// The changes of a write buffer that the [`FileCache`](crate::FileCache) must hear of.
 struct BufferChange {
     is_newly_listed: bool,
-    has_become_full: bool,
+    is_newly_queued: bool,
 }
 
 impl SharedLog {
@@ -106,7 +106,7 @@ impl SharedLog {
     fn close(&self, write_lock: &MutexGuard<'_, ()>, mut active: Segment) -> Result<(), LogError> {
         if active.info.max_timestamp > active.info.indexed_timestamp {
             let mut state = self.state();
-            Arc::make_mut(&mut state.buffer).index_time(active.info.time_entry());
+            Arc::make_mut(&mut state.buffer).index_tail.push_time(active.info.time_entry());
             active.info.add_time_entry();
             state.replace_active(active.info);
         }
@@ -147,7 +147,6 @@ impl SharedLog {
         info.add_header(head);
         let mut state = self.state();
         let buffer = Arc::make_mut(&mut state.buffer);
-        let was_full = buffer.is_full();
         if let Some(parts) = buffered {
             buffer.push(parts, self.log_end.load(Ordering::Acquire), batch.last_offset);
         }
@@ -155,16 +154,16 @@ impl SharedLog {
         let is_due = position.saturating_sub(info.indexed_position) > settings.index_interval_bytes;
         if is_due && info.has_room_in_indexes(settings) {
             let relative_offset = (batch.last_offset - info.base_offset) as u32;
-            buffer.index_offset(OffsetEntry { relative_offset, position: position as u32 });
+            buffer.index_tail.push_offset(OffsetEntry { relative_offset, position: position as u32 });
             info.index_bytes += OFFSET_ENTRY_BYTES;
             info.indexed_position = position;
             if info.max_timestamp > info.indexed_timestamp {
-                buffer.index_time(info.time_entry());
+                buffer.index_tail.push_time(info.time_entry());
                 info.add_time_entry();
             }
         }
-        let change =
-            BufferChange { is_newly_listed: buffer.mark_listed(), has_become_full: !was_full && buffer.is_full() };
+        let is_newly_queued = buffer.mark_queued(&self.files.buffer_memory);
+        let change = BufferChange { is_newly_listed: buffer.mark_listed(), is_newly_queued };
         let appended = state.replace_active(info);
         self.size_bytes.fetch_add(appended, Ordering::Relaxed);
         state.epochs.assign(head.leader_epoch(), head.base_offset());
@@ -224,11 +223,9 @@ impl LogState {
     fn replace_active(&mut self, info: SegmentInfo) -> u64 {
         let Some(active) = self.segments.last_mut() else { return 0 };
         let before = std::mem::replace(&mut active.info, info);
-        for kind in Kind::ALL {
-            let grew = info.bytes_of(kind) > before.bytes_of(kind);
-            active.dirty[kind as usize] |= grew;
-            // The first write to a file creates it.
-            self.new_names |= grew && before.bytes_of(kind) == 0;
+        if info.log_bytes > before.log_bytes {
+            active.dirty[Kind::Log as usize] = true;
+            self.new_names |= before.log_bytes == 0; // the first write creates the file
         }
         self.changed = true;
         info.log_bytes - before.log_bytes

@@ -11,6 +11,7 @@ use disk::{Disk, File, Open, is_out_of_descriptors};
 use crate::description::LogDescription;
 use crate::log_state::{LogState, SharedLog};
 use crate::segments::name::{Kind, Name};
+use crate::write::flush::Cause;
 use crate::{LogError, PartitionLog};
 
 impl PartitionLog {
@@ -106,6 +107,7 @@ impl SharedLog {
             cleaned_to: state.cleaned_to,
             epochs: state.epochs.clone(),
             segments: state.segments.iter().map(|segment| segment.info).collect(),
+            index_tail: state.buffer.index_tail.clone(),
         }
     }
 }
@@ -128,7 +130,7 @@ impl SyncJob {
         self.work.files.is_empty() && !self.work.new_names && !self.work.new_dir
     }
 
-    /// Flushes the write buffer, and syncs files, then directories. If a file can't be opened, this job fails, and the
+    /// Writes the buffered batches, and syncs files, then directories. If a file can't be opened, this job fails, and the
     /// next checkpoint takes over its work.
     ///
     /// After a failed sync no checkpoint of this log succeeds any more: the kernel may have dropped the unsynced pages,
@@ -154,7 +156,7 @@ impl SyncJob {
     }
 
     fn sync(&self) -> Result<(), LogError> {
-        self.shared.flush(&self.shared.write_lock()).map_err(|error| match error {
+        self.shared.write_buffer(&self.shared.write_lock(), Cause::Batches).map_err(|error| match error {
             // Something else has removed the file. Only a replay of the journal can write it again.
             LogError::Corrupt { path, .. } => LogError::sync(&path)(ErrorKind::NotFound.into()),
             error => error,
@@ -183,12 +185,12 @@ impl SyncJob {
         Ok(())
     }
 
-    /// Returns the file handle that wrote the data, if it is still open, because the kernel is sure to report a failed
+    /// Returns the file handle that wrote the batches, if it is still open, because the kernel is sure to report a failed
     /// write-back to this handle. Otherwise opens the file again: the old handle was synced before it was closed.
     fn file(&self, name: Name, kind: Kind) -> io::Result<Arc<dyn File>> {
         let SharedLog { files, dir, .. } = &*self.shared;
-        match self.shared.if_open(name).and_then(|open| open.to_sync(kind)) {
-            Some(file) => Ok(file),
+        match self.shared.if_open(name).filter(|_| kind == Kind::Log) {
+            Some(open) => Ok(open.to_sync()),
             None => files.disk().open(&kind.path(dir, name), Open::Write),
         }
     }

@@ -8,8 +8,8 @@ use model::Mutex;
 use crate::log_state::SharedLog;
 use crate::write::flush::Cause;
 
-/// The logs whose write buffers are full enough to be written. If that is not [enabled](Self::enable), or is too slow, a
-/// buffer grows to its limit, and the next append writes it.
+/// The logs whose write buffers are full, or whose memory other logs need. If writing them is not [enabled](Self::enable),
+/// or is too slow, a buffer grows to its limit, and the next append writes it.
 #[derive(Default)]
 pub struct WriteBehind {
     due: Mutex<VecDeque<Weak<SharedLog>>>,
@@ -22,7 +22,7 @@ impl WriteBehind {
         self.wake.get_or_init(|| Box::new(wake));
     }
 
-    /// Queues a log whose buffer has just become full enough.
+    /// Queues a log whose buffer is due.
     pub(crate) fn add(&self, log: &Arc<SharedLog>) {
         if let Some(wake) = self.wake.get() {
             self.due.lock().push_back(Arc::downgrade(log));
@@ -33,7 +33,7 @@ impl WriteBehind {
     /// Writes one buffer. Returns false if none is due. Blocks.
     pub fn write_next(&self) -> bool {
         let Some(log) = self.due.lock().pop_front() else { return false };
-        log.upgrade().inspect(|log| log.try_to_write_buffer(Cause::Full(None)));
+        log.upgrade().inspect(|log| log.try_to_write_buffer(&log.write_lock(), Cause::Full(None)));
         true
     }
 }

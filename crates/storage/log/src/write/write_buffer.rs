@@ -2,8 +2,8 @@
 //! in large writes.
 //!
 //! A write of a few hundred bytes costs as much as one of many KiB. A crash loses nothing: the journal keeps the
-//! batches until a checkpoint has written and synced them. Readers are served from the buffer. A full buffer is
-//! [written behind](crate::WriteBehind) the appends. Every few seconds the broker calls
+//! batches until a checkpoint has written and synced them. Readers are served from the buffer. A buffer is
+//! [written behind](crate::WriteBehind) the appends when it is full, or when memory is short. Every few seconds the broker calls
 //! [`FileCache::write_buffers`](crate::FileCache::write_buffers), so that other programs find nearly all records in the files.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,8 +12,7 @@ use bytes::Bytes;
 use record::BatchHeader;
 
 use crate::read::range::ReadRange;
-use crate::segments::index::{OffsetEntry, TimeEntry};
-use crate::segments::name::Kind;
+use crate::segments::index::IndexTail;
 
 /// The size from which a write buffer is written. A larger write would cost hardly less for each byte.
 const FULL_BUFFER_BYTES: usize = 256 << 10;
@@ -29,11 +28,18 @@ const MIN_BUFFER_BYTES: usize = 1 << 10;
 pub(crate) struct BufferMemory {
     /// Bytes that no buffer has reserved.
     remaining: AtomicUsize,
+    total: usize,
 }
 
 impl BufferMemory {
     pub(crate) fn new(bytes: usize) -> Self {
-        BufferMemory { remaining: AtomicUsize::new(bytes) }
+        BufferMemory { remaining: AtomicUsize::new(bytes), total: bytes }
+    }
+
+    /// Returns true if buffers must be written before they are full. Otherwise appends would soon find no memory, and would
+    /// have to wait for the files.
+    fn is_short(&self) -> bool {
+        self.remaining.load(Ordering::Relaxed) < self.total / 4
     }
 
     /// Reserves `bytes`. Returns false if not enough memory is left.
@@ -58,12 +64,24 @@ pub(crate) struct WriteBuffer {
     /// The offset after the last batch in the files.
     base_offset: i64,
     /// New entries of the offset index and of the time index. They may belong to batches in the files.
-    offset_index: Vec<u8>,
-    time_index: Vec<u8>,
+    pub(crate) index_tail: IndexTail,
     /// The bytes that `batches` has reserved of the [`BufferMemory`].
     reserved_bytes: usize,
-    /// True if the log is in the [`FileCache`](crate::FileCache)'s list of logs with a write buffer.
-    is_listed: bool,
+    activity: Activity,
+    /// True if the buffer waits to be [written behind](crate::WriteBehind).
+    is_queued: bool,
+}
+
+/// The place of a log in the periodic [writing of all buffers](crate::FileCache::write_buffers).
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Activity {
+    /// The log is not in the [`FileCache`](crate::FileCache)'s list.
+    #[default]
+    Unlisted,
+    /// The log has had an append since the last round.
+    Busy,
+    /// The log has had none, and gets one more round.
+    Idle,
 }
 
 /// Batches from the write buffer.
@@ -101,25 +119,24 @@ impl WriteBuffer {
         self.ends.push((last_offset, self.batches.len()));
     }
 
-    pub(crate) fn index_offset(&mut self, entry: OffsetEntry) {
-        self.offset_index.extend_from_slice(&entry.encode());
-    }
-
-    pub(crate) fn index_time(&mut self, entry: TimeEntry) {
-        self.time_index.extend_from_slice(&entry.encode());
-    }
-
     /// Marks the log as being in the file cache's list of logs with buffered data, unless the buffer is empty. Returns
     /// true if the log was not marked before; the caller must then add it to the list.
     pub(crate) fn mark_listed(&mut self) -> bool {
-        let is_new = !self.is_listed && !self.is_empty();
-        self.is_listed |= is_new;
-        is_new
+        !self.is_empty() && std::mem::replace(&mut self.activity, Activity::Busy) == Activity::Unlisted
     }
 
-    /// Marks the log as not listed any more.
-    pub(crate) fn unlist(&mut self) {
-        self.is_listed = false;
+    /// Begins a round of [`write_buffers`](crate::FileCache::write_buffers). Returns true if the log has had an append since
+    /// the last round, and stays in the list.
+    pub(crate) fn begin_round(&mut self) -> bool {
+        let is_busy = self.activity == Activity::Busy;
+        self.activity = if is_busy { Activity::Idle } else { Activity::Unlisted };
+        is_busy
+    }
+
+    /// Marks the buffer as queued if it should be written now. Returns true if the caller must add it to the queue.
+    pub(crate) fn mark_queued(&mut self, memory: &BufferMemory) -> bool {
+        let is_due = self.is_full() || (!self.batches.is_empty() && memory.is_short());
+        is_due && !std::mem::replace(&mut self.is_queued, true)
     }
 
     /// Returns the offset after the last batch in the files, or `None` if the buffer holds no batches.
@@ -127,21 +144,17 @@ impl WriteBuffer {
         (!self.batches.is_empty()).then_some(self.base_offset)
     }
 
-    /// Returns true if the buffer should be written.
+    /// Returns true if a larger write would gain nothing.
     pub(crate) fn is_full(&self) -> bool {
         self.batches.len() >= FULL_BUFFER_BYTES
     }
 
-    pub(crate) fn bytes_of(&self, kind: Kind) -> &[u8] {
-        match kind {
-            Kind::Log => &self.batches,
-            Kind::OffsetIndex => &self.offset_index,
-            Kind::TimeIndex => &self.time_index,
-        }
+    pub(crate) fn batches(&self) -> &[u8] {
+        &self.batches
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        Kind::ALL.into_iter().all(|kind| self.bytes_of(kind).is_empty())
+        self.batches.is_empty() && self.index_tail.is_empty()
     }
 
     /// Returns a copy of whole batches, from the one that holds `from` or follows it. Returns `None` if that batch is
@@ -185,13 +198,10 @@ impl WriteBuffer {
     pub(crate) fn clear(&mut self, memory: &BufferMemory, keeps_buffer: bool) {
         self.batches.clear();
         self.ends.clear();
+        self.is_queued = false;
         if !keeps_buffer {
             memory.release(std::mem::take(&mut self.reserved_bytes));
             (self.batches, self.ends) = Default::default();
         }
-    }
-
-    pub(crate) fn clear_indexes(&mut self) {
-        (self.offset_index, self.time_index) = Default::default();
     }
 }

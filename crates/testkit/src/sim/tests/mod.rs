@@ -3,6 +3,7 @@
 mod bad_disks;
 mod buckets;
 mod catch_up;
+mod checkpoints;
 mod churn;
 mod clocks;
 mod clusters;
