@@ -166,12 +166,14 @@ fn dump_log_segments_reads_our_segments_and_both_indexes() {
     let log = dump_until(120, is_record, &mut tools, &deeply);
     assert!(log.contains("Log starting offset: 0"), "{log}");
     assert!(log.contains("isvalid: true") && !log.contains("isvalid: false"), "{log}");
+    // The newest index entries are written when the partition is idle.
+    dump_until(5, |line| line.starts_with("offset: "), &mut tools, &file("index"));
+    dump_until(1, |line| line.starts_with("timestamp: "), &mut tools, &file("timeindex"));
     let mut dump = |files: &str, options: &str| tools.run(&format!("DumpLogSegments --files {files} {options}"));
     for index in ["index", "timeindex"] {
         // The tool prints entries that do not match the segment, and its exit code does not show them.
         assert_eq!(dump(&file(index), "--verify-index-only"), format!("Dumping {}\n", file(index)));
     }
-    assert!(dump(&file("index"), "").lines().filter(|line| line.starts_with("offset: ")).count() >= 5);
 }
 
 #[test]
