@@ -77,7 +77,7 @@ impl ClosedLoop {
     /// Divides the partitions among the connections, unless they would get too few for a request. In a cluster, a connection
     /// has a socket for each leader of its partitions.
     async fn plan(self, topic: &str, address: &str) -> Result<Plan, Failure> {
-        let leaders = leaders(address, topic).await?;
+        let leaders = leaders(address, topic, self.partitions).await?;
         let shares_all = self.partitions_per_request > 1
             && (self.partitions as usize) < self.connections * self.partitions_per_request;
         let mut shares: BTreeMap<(usize, &str), Vec<i32>> = BTreeMap::new();

@@ -292,19 +292,15 @@ pub(crate) async fn make_topic(address: &str, name: &str, partitions: i32) -> Re
             client.add_partitions(name, partitions.min(existing + MAX_NEW_PARTITIONS)).await?;
         }
     }
-    let mut led = leaders(address, name).await?;
-    while is_new && led.len() < partitions as usize {
-        led = leaders(address, name).await?; // the broker has not heard of the added partitions yet
-    }
-    for (partition, leader) in led {
+    for (partition, leader) in leaders(address, name, partitions).await? {
         write_until_acknowledged(&leader, name, partition).await?;
     }
     Ok(is_new)
 }
 
-/// Returns the address of each partition's leader. Waits until the partitions are led by their preferred leaders, since
-/// they stay there.
-async fn leaders(address: &str, topic: &str) -> Result<BTreeMap<i32, String>, Failure> {
+/// Returns the address of each partition's leader. Waits until there are at least `count`, and they are led by their
+/// preferred leaders, since they stay there.
+async fn leaders(address: &str, topic: &str, count: i32) -> Result<BTreeMap<i32, String>, Failure> {
     let client = client(address)?;
     let brokers = client.describe_cluster().await?.brokers;
     let addresses: BTreeMap<BrokerId, String> =
@@ -313,6 +309,7 @@ async fn leaders(address: &str, topic: &str) -> Result<BTreeMap<i32, String>, Fa
         loop {
             // Kafka's brokers learn of a new topic a moment after its creation is answered.
             let partitions = client.topic(topic).await.map(|topic| topic.partitions).ok();
+            let partitions = partitions.filter(|partitions| partitions.len() >= count as usize);
             let leader = |partition: &client::Partition| {
                 let leader = partition.leader.filter(|leader| partition.replicas.first() == Some(leader))?;
                 Some((partition.index, addresses.get(&leader)?.clone()))

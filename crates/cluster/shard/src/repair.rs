@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use journal::{Entry, GroupLog, Journal};
-use model::{PartitionId, RaftGroupId, TopicId, TopicName};
+use model::{Inline, PartitionId, RaftGroupId, TopicId, TopicName};
 use raft::{EntryId, StateMachine};
 use record::BatchView;
 use tokio::sync::oneshot;
@@ -69,8 +70,7 @@ impl Loss {
 pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, ShardError> {
     let group = options.raft.group;
     let log = journal.group(group);
-    let Options { disk, files, dir, topics, .. } = options;
-    let mut machine = Machine::restore(group, ShardStorage { disk, files, dir, topics })?;
+    let mut machine = restore(options)?;
     let beyond = |reason: &str| ShardError::BeyondRepair { group, reason: reason.to_owned() };
     let applied = machine.applied().map(|applied| applied.id.index);
     if let Some(purged) = log.state().purged.filter(|purged| Some(purged.index) > applied) {
@@ -122,9 +122,8 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
 /// # Errors
 /// The errors of starting a shard.
 pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<LostRecords>), ShardError> {
-    let (group, Options { disk, files, dir, topics, .. }) = (options.raft.group, options);
-    let (mut machine, log) =
-        (Machine::restore(group, ShardStorage { disk, files, dir, topics })?, journal.group(group));
+    let log = journal.group(options.raft.group);
+    let mut machine = restore(options)?;
     let first = EntryId::index_after(machine.applied().map(|applied| applied.id));
     replay(&mut machine, &log, first..EntryId::index_after(log.state().last))?;
     Ok((machine.clock_ms, partitions(&machine, &LostContent::default())))
@@ -220,4 +219,9 @@ impl LostContent {
             _ => {}
         }
     }
+}
+
+/// Restores the state of a shard that does not run.
+fn restore(Options { raft, disk, files, dir, topics }: Options) -> Result<Machine, ShardError> {
+    Machine::restore(raft.group, ShardStorage { disk, files, executor: Arc::new(Inline), dir, topics })
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use disk::Disk;
 use log::{FileCache, PartitionLog};
 use manifest::Manifest;
-use model::{Inline, Mutex, PartitionId, RaftGroupId, TopicId};
+use model::{Executor, Mutex, PartitionId, RaftGroupId, TopicId};
 use serde::de::DeserializeOwned;
 
 use crate::ShardError;
@@ -31,6 +31,8 @@ const FIRST_LEVEL: u16 = 1;
 pub(crate) struct ShardStorage {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) files: Arc<FileCache>,
+    /// Runs the syncs of a checkpoint.
+    pub(crate) executor: Arc<dyn Executor>,
     /// The directory of the shard's manifest.
     pub(crate) dir: PathBuf,
     /// The directory of all topics.
@@ -43,7 +45,7 @@ impl Machine {
         let mut machine = Machine {
             group,
             files: home.files,
-            executor: Arc::new(Inline),
+            executor: home.executor,
             topics: home.topics,
             manifest: Arc::new(Mutex::new(manifest)),
             applied: None,

@@ -69,8 +69,8 @@ impl Shard {
     pub async fn start(options: Options, journal: Journal, executor: Arc<dyn Executor>) -> Result<Shard, ShardError> {
         let Options { raft, disk, files, dir, topics } = options;
         let all_topics = topics.clone();
-        let mut machine = Machine::restore(raft.group, ShardStorage { disk: disk.clone(), files, dir, topics })?;
-        machine.executor = executor.clone();
+        let storage = ShardStorage { disk: disk.clone(), files, executor: executor.clone(), dir, topics };
+        let machine = Machine::restore(raft.group, storage)?;
         let (view, health, unsaved) = (machine.view.clone(), machine.health.clone(), machine.unsaved.clone());
         let (producer_queries, stage) = (machine.producer_queries.clone(), machine.stage.clone());
         let spare_objects = machine.spare_objects.clone();

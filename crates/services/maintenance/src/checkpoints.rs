@@ -9,17 +9,13 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use model::RaftGroupId;
 use shard::Shard;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
+use crate::checkpoint_schedule::Schedule;
 use crate::service::Maintenance;
 
 /// The interval at which the other reasons for a checkpoint are checked: old files, a full disk, and a full journal.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-/// The pause between checkpoints while produce requests are rejected because the last checkpoint freed too little of
-/// the journal. The entries that it had to keep may since have been applied, or replicated to a slow follower. This
-/// needs a timer, because no new records arrive to trigger the next checkpoint.
-const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The maximum number of shards that take a checkpoint concurrently. Each needs a thread.
 const MAX_CONCURRENT: usize = 8;
@@ -64,63 +60,13 @@ async fn take_checkpoints(service: &Maintenance) {
             let (written_bytes, held_bytes) = (service.journal.written_bytes(), backpressure.held_bytes(service));
             checkpoint_all(service, &mut troubles).await;
             backpressure.checkpointed(written_bytes);
-            schedule = Schedule::after_checkpoint(service, written_bytes, held_bytes);
+            schedule = Schedule::after_checkpoint(service, held_bytes);
         }
         if is_renewal_due {
             service.journal.renew(); // after the checkpoint, so that the journal needs no old entries
             renewed = Renewal { at: Instant::now(), requests: service.journal.stats().requests };
         }
         collect_garbage(service, started.elapsed(), &mut troubles).await;
-    }
-}
-
-/// The time of the next checkpoint, in terms of the [bytes that the journal has written](journal::Journal::written_bytes).
-struct Schedule {
-    /// The bytes after which a checkpoint is due, but not before `pause_end`.
-    due_bytes: u64,
-    pause_end: Instant,
-    /// The bytes that end the pause early.
-    latest_bytes: u64,
-    /// The bytes when the last checkpoint began, and the time at which it ended.
-    last_bytes: u64,
-    last_end: Instant,
-}
-
-impl Schedule {
-    fn at_start(service: &Maintenance) -> Self {
-        let missing_bytes = service.sizes.checkpoint_bytes.saturating_sub(service.journal.live_bytes());
-        let due_bytes = service.journal.written_bytes() + missing_bytes;
-        let now = Instant::now();
-        Schedule { due_bytes, pause_end: now, latest_bytes: due_bytes, last_bytes: 0, last_end: now }
-    }
-
-    /// `last_bytes` are the written bytes when the checkpoint began. `held_bytes` are those that the one before could not free.
-    fn after_checkpoint(service: &Maintenance, last_bytes: u64, held_bytes: u64) -> Self {
-        let busy_partitions = service.shards.load().values().map(|here| here.shard.busy_partitions()).sum();
-        let (sizes, now) = (service.sizes, Instant::now());
-        Schedule {
-            due_bytes: last_bytes.saturating_add(sizes.checkpoint_bytes),
-            pause_end: now + sizes.checkpoint_pause(busy_partitions),
-            // Entries that are held for a lagging member leave less room for those that arrive during the checkpoint.
-            latest_bytes: last_bytes.saturating_add(sizes.burst_bytes.saturating_sub(held_bytes / 2)),
-            last_bytes,
-            last_end: now,
-        }
-    }
-
-    /// Waits until the journal has grown enough for a checkpoint.
-    async fn due(&self, service: &Maintenance) {
-        service.journal.written(self.due_bytes).await;
-        timeout_at(self.pause_end, service.journal.written(self.latest_bytes)).await.unwrap_or_default();
-    }
-
-    /// Returns true if writes are delayed or rejected, or will be soon, until a checkpoint frees the journal.
-    fn is_urgent(&self, service: &Maintenance) -> bool {
-        let (journal, disk_space) = (&service.journal, &service.disk_space);
-        let live_bytes = journal.live_bytes();
-        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && disk_space.is_behind(live_bytes);
-        let is_awaited = disk_space.awaits_checkpoint(live_bytes, service.partitions.backpressure.held_bytes(service));
-        is_stuck || is_awaited || (journal.out_of_space() && journal.written_bytes() > self.last_bytes)
     }
 }
 

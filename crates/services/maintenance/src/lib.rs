@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `service`, `tasks` | the state and the counters of all tasks; the list of the tasks |
 //! | `reconcile` | opens, closes and configures the shards' partitions to match the cluster image |
-//! | `checkpoints` | takes checkpoints, so that the journal can free old entries |
+//! | `checkpoints`, `checkpoint_schedule` | takes checkpoints, so that the journal can free old entries; their timing |
 //! | `write_behind` | writes the newest records to their segments |
 //! | `retention` | advances log start offsets past old records |
 //! | `queue_history` | deletes the acknowledged messages of queues when a disk runs low |
@@ -23,6 +23,7 @@
 mod bucket_check;
 mod bucket_problems;
 mod bucket_state;
+mod checkpoint_schedule;
 mod checkpoints;
 mod compaction;
 mod compactions;

@@ -77,11 +77,10 @@ impl LogDescription {
 
     /// Returns the files of the segments that are not in the bucket. `dir` is the log's directory.
     pub fn files(&self, dir: &Path) -> Vec<DescribedFile> {
-        let mut segments = self.segments.clone();
-        if let Some(active) = segments.last_mut() {
-            active.exclude(&self.index_tail);
-        }
-        let files = segments.iter().filter(|segment| segment.object.is_none()).flat_map(|segment| {
+        let Some((active, closed)) = self.segments.split_last() else { return Vec::new() };
+        let mut active = active.clone();
+        active.exclude(&self.index_tail);
+        let files = closed.iter().chain([&active]).filter(|segment| segment.object.is_none()).flat_map(|segment| {
             Kind::ALL.map(|kind| DescribedFile {
                 path: kind.path(dir, segment.name()),
                 bytes: segment.bytes_of(kind),

@@ -111,8 +111,8 @@ fn restore(disk: &SimDisk, bucket: &Arc<SimStore>) -> Machine {
     disk.create_dir_all(Path::new("groups")).unwrap();
     disk.create_dir_all(Path::new("topics")).unwrap();
     disk.sync_dir(Path::new("")).unwrap();
-    Machine::restore(RaftGroupId(1), ShardStorage { disk, files, dir: "groups/1".into(), topics: "topics".into() })
-        .unwrap()
+    let (executor, dir, topics) = (Arc::new(model::Inline), "groups/1".into(), "topics".into());
+    Machine::restore(RaftGroupId(1), ShardStorage { disk, files, executor, dir, topics }).unwrap()
 }
 
 fn id(index: usize) -> EntryId {

@@ -22,7 +22,6 @@ const MAX_DELAY: Duration = Duration::from_secs(2);
 /// The state that delayed requests wait for.
 #[derive(Default)]
 pub struct Backpressure {
-    /// The bytes that the journal had written when the last finished checkpoint began.
     checkpointed_bytes: AtomicU64,
     progress: Notify,
 }
@@ -35,10 +34,15 @@ impl Backpressure {
         self.progress.notify_waiters();
     }
 
+    /// Returns the bytes that the journal had written when the last finished checkpoint began.
+    pub fn checkpointed_bytes(&self) -> u64 {
+        self.checkpointed_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns the bytes of the journal that are older than the last checkpoint, which therefore could not free them.
     pub fn held_bytes(&self, node: &Node) -> u64 {
         let journal = &node.journal;
-        let new_bytes = journal.written_bytes().saturating_sub(self.checkpointed_bytes.load(Ordering::Relaxed));
+        let new_bytes = journal.written_bytes().saturating_sub(self.checkpointed_bytes());
         journal.live_bytes().saturating_sub(new_bytes)
     }
 }

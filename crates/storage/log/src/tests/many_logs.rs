@@ -28,7 +28,7 @@ fn append_next(log: &PartitionLog) {
 }
 
 #[test]
-fn most_checkpoints_of_a_busy_log_sync_one_file() {
+fn a_checkpoint_syncs_an_index_only_after_32_new_entries() {
     let disk = new_disk(1);
     let log = new_log(&disk, LogSettings::default());
     let syncs = count(&disk, "sync", || {
