@@ -4,22 +4,24 @@ use std::error::Error;
 
 use admin::{plain_value, sources_of_queues};
 use clap::{Args, Subcommand};
-use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingSource};
+use client::{Client, ClientError, NewTopic};
 use model::ErrorCode;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 mod accept_loss;
 mod alter;
 mod delete_records;
+mod describe;
 
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
 use super::deletion::{IfExists, NotDeleted};
-use super::output::{Details, Output, Table, count};
+use super::output::{Output, Table, count};
 use accept_loss::AcceptLoss;
 use alter::Alter;
 use delete_records::DeleteRecords;
+use describe::Describe;
 
 /// Subcommands of `tidelog topic`.
 #[derive(Subcommand)]
@@ -92,18 +94,6 @@ pub struct List {
     /// Also list internal topics, to which only brokers write
     #[arg(long)]
     internal: bool,
-    #[command(flatten)]
-    output: Output,
-    #[command(flatten)]
-    connect: Connect,
-}
-
-/// Arguments of `tidelog topic describe`.
-#[derive(Args)]
-pub struct Describe {
-    /// Names of the topics
-    #[arg(required = true, value_name = "TOPIC")]
-    topics: Vec<String>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -197,48 +187,6 @@ impl List {
         }
         Ok(self.output.print_table(&table)?)
     }
-}
-
-impl Describe {
-    async fn print(&self, client: Client) -> Result<(), Failure> {
-        let mut topics = Vec::new();
-        for topic in &self.topics {
-            topics.push(Self::describe_one(&client, topic).await?);
-        }
-        Ok(self.output.print_all(&topics)?)
-    }
-
-    async fn describe_one(client: &Client, topic: &str) -> Result<(Details, Table), Failure> {
-        let topic = client.topic(topic).await?;
-        let all: Vec<i32> = topic.partitions.iter().map(|partition| partition.index).collect();
-        let starts = client.list_offsets(&topic, &all, OffsetAt::Start).await?;
-        let ends = client.list_offsets(&topic, &all, OffsetAt::End).await?;
-        let mut table = Table::new("partitions", &["partition", "leader", "replicas", "in sync", "start", "end"]);
-        for partition in &topic.partitions {
-            let ids = |brokers: &[model::BrokerId]| brokers.iter().map(|id| id.0).collect::<Vec<_>>();
-            table.row([
-                partition.index.into(),
-                partition.leader.map(|leader| leader.0).into(),
-                ids(&partition.replicas).into(),
-                ids(&partition.in_sync).into(),
-                starts.get(&partition.index).copied().into(),
-                ends.get(&partition.index).copied().into(),
-            ]);
-        }
-        let mut details = Details::new();
-        details.field("topic", topic.name.as_str());
-        details.field("id", topic.id.to_string());
-        details.count("partitions", topic.partitions.len());
-        details.field("settings", own_settings(client, &topic.name).await?);
-        Ok((details, table))
-    }
-}
-
-/// Returns the topic's config overrides, without inherited and default values.
-async fn own_settings(client: &Client, topic: &str) -> Result<Map<String, Value>, Failure> {
-    let settings = client.settings(&Resource::Topic(topic.to_owned())).await?.into_iter();
-    let own = settings.filter(|setting| setting.source == SettingSource::Topic);
-    Ok(own.map(|setting| (setting.name, setting.value.into())).collect())
 }
 
 impl Delete {

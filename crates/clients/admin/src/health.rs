@@ -198,19 +198,18 @@ impl ClusterState {
     /// Returns the problem of the [lost partitions](Self::lost_partitions), if there are any.
     pub fn lost(&self) -> Option<Problem> {
         let lost: Vec<&str> = self.lost_partitions().collect();
+        let names = first_of(&lost);
         // A broker that is drained and offline counts as gone, but it may only have stopped during its drain.
-        let start = if self.cluster.away.is_empty() {
-            String::new()
+        let (what, fix) = if self.cluster.away.is_empty() {
+            let what = format!("the records of {names} are lost: no broker has a replica any more");
+            (what, "restore the lost disk and its data directory".to_owned())
         } else {
-            format!("start the offline brokers{}, which may have them, or ", self.ids_away())
+            let what = format!("no online broker has a replica of {names}");
+            (what, format!("start the offline brokers{} with their data directories", self.ids_away()))
         };
-        (!lost.is_empty()).then(|| Problem {
-            what: format!("the records of {} are lost: no broker has a replica any more", first_of(&lost)),
-            hint: format!(
-                "{start}restore the lost disk and its data directory; if that is impossible, `tidelog cluster \
-                 accept-loss` recreates these partitions empty"
-            ),
-        })
+        let hint =
+            format!("{fix}; if that is impossible, `tidelog cluster accept-loss` recreates these partitions empty");
+        (!lost.is_empty()).then_some(Problem { what, hint })
     }
 
     fn leaderless_partitions(&self) -> Option<Problem> {

@@ -7,7 +7,7 @@ use std::process::Command;
 use testkit::process::{Broker, Child, Cluster, Finished};
 
 use crate::cluster::wait_for;
-use crate::support::{LIMIT, TIDELOG, fail, json, produce, run, spawn, write};
+use crate::support::{LIMIT, TIDELOG, fail, failure, finish, json, produce, run, spawn, write};
 
 /// Starts three brokers that notice quickly that one is offline, each with one shard for each number of replicas.
 fn start() -> Cluster {
@@ -80,8 +80,13 @@ fn a_dead_broker_with_the_only_replica_of_a_partition_can_be_drained_and_keeps_i
     wait_for(at, "healthy", |status| status["healthy"] == true);
     cluster.broker(3).kill().unwrap();
     wait_for(at, "without broker 3", |status| status["problems"].to_string().contains("is offline"));
+    let described = finish(at, &["topic", "describe", "alone", "--json"]);
+    let partitions = serde_json::from_str::<serde_json::Value>(&described.stdout).unwrap()["partitions"].take();
+    assert_eq!(partitions.as_array().unwrap().iter().filter(|it| it["end"] == 0).count(), 2);
+    assert!(failure(described).starts_with("no leader has answered for 1 partition, such as alone-"));
     assert!(fail(at, &["cluster", "drain", "3"]).contains("keeps its old ones"));
-    wait_for(at, "told which records are lost", |status| status["problems"].to_string().contains("accept-loss"));
+    let status = wait_for(at, "told the way out", |status| status["problems"].to_string().contains("accept-loss"));
+    assert!(!status["problems"].to_string().contains("are lost:"), "{status}");
     run(at, &["cluster", "accept-loss"]);
     let status = wait_for(at, "with a controller", |status| status["controller_voters"].is_array());
     assert_eq!(status["controller_voters"], serde_json::json!([1, 2, 3]));

@@ -114,6 +114,13 @@ fn lost_partitions_are_listed_with_the_command_that_accepts_the_loss() {
     assert!(state.problems()[0].hint.contains("`tidelog cluster accept-loss`"));
     state.topics[0].partitions[1].leader = Some(BrokerId(3)); // clients still know of an old leader
     assert_eq!(whats(&state).len(), 1);
+    state.cluster.away.extend(state.cluster.brokers.pop());
+    assert_eq!(
+        whats(&state)[0],
+        "no online broker has a replica of orders-1",
+        "a drained broker may only have stopped"
+    );
+    state.cluster.brokers.append(&mut state.cluster.away);
     state.shards[0].lost_partitions = Some(Vec::new());
     assert_eq!(state.problems(), [], "an empty shard is replaced by itself");
 }

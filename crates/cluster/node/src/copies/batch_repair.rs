@@ -137,6 +137,7 @@ impl<'a> Repair<'a> {
         let Partition { topic, id, log, .. } = &*self.partition;
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
             tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
+            self.note_failure();
             return false;
         }
         self.retry().await;
@@ -183,7 +184,17 @@ impl<'a> Repair<'a> {
             Ok(lost) => RepairState::Lost(lost),
             Err(reason) => RepairState::Failed(reason),
         };
+        if matches!(state, RepairState::Failed(_)) {
+            self.note_failure();
+        }
         self.node.repair_requests.set_state(self.partition.id, state);
+    }
+
+    /// Lets other replicas take over, if there are any.
+    fn note_failure(&self) {
+        if !self.others.is_empty() {
+            self.node.repair_requests.note_failure();
+        }
     }
 
     async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {

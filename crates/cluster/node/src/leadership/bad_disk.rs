@@ -1,5 +1,5 @@
-//! Reports this broker's [condition](super::conditions), and transfers its leaderships while it can't write, or writes
-//! much more slowly than the others. Once it has recovered, it gets them back like a broker that was restarted.
+//! Reports this broker's [condition](super::conditions), and transfers its leaderships while it can't write or read, or
+//! writes much more slowly than the others. Once it has recovered, it gets them back like a broker that was restarted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,6 +53,7 @@ impl Node {
             rejects_writes,
             is_full,
             is_exhausted: self.disk_space.is_exhausted(),
+            fails_reads: self.repair_requests.has_failed_lately(),
             is_stopping: self.links.conditions.of(self.id()).is_stopping,
             write_ms: rounded_ms(self.journal.latency().expected()),
             stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
@@ -116,7 +117,7 @@ impl Links {
         self.conditions.impaired(|| self.connected_brokers().into_keys().chain([self.voter().broker()]).collect())
     }
 
-    /// Transfers each group that has a member which is better off. A slow broker does so only if such members are a
+    /// Transfers each group that has a member which is better off. A broker that can still write does so only if such members are a
     /// majority, since commits would otherwise wait for it anyway.
     async fn hand_over(&self) {
         let rejecting = self.conditions.brokers(|condition| condition.rejects_writes);
@@ -128,7 +129,7 @@ impl Links {
             better.retain(|voter| !no_better.contains(&voter.broker()));
             let needed = if rejects_writes { 1 } else { voters.len() / 2 + 1 };
             (better.len() >= needed).then(|| {
-                tracing::warn!(raft_group = %group, "this broker writes too slowly or not at all, and transfers a leadership");
+                tracing::warn!(raft_group = %group, "this broker has a bad disk, and transfers a leadership");
                 member.transfer_leadership(self.best_successors(better))
             })
         });

@@ -29,6 +29,8 @@ pub(crate) struct Condition {
     pub(crate) is_full: bool,
     /// True if less than half of that reserve is free.
     pub(crate) is_exhausted: bool,
+    /// True if it has records that it can neither read nor repair, and that another replica may have.
+    pub(crate) fails_reads: bool,
     /// True if it is transferring its leaderships in order to exit.
     pub(crate) is_stopping: bool,
     /// The latency of its journal, see [`rounded_ms`].
@@ -42,7 +44,7 @@ pub(crate) struct Condition {
 impl Condition {
     /// Returns true if the broker gets no leadership for balance. A transfer to a slow disk stops writes for several syncs.
     pub(crate) fn has_bad_disk(&self) -> bool {
-        self.rejects_writes || self.write_ms >= MIN_SLOW_MS
+        self.rejects_writes || self.fails_reads || self.write_ms >= MIN_SLOW_MS
     }
 
     /// Returns true if the broker's disk has failed or hangs.
@@ -81,8 +83,8 @@ impl Conditions {
         self.0.read().iter().filter(|(_, condition)| matches(condition)).map(|(id, _)| *id).collect()
     }
 
-    /// Returns the brokers that should not lead: they reject writes, or write much more slowly than a majority of those
-    /// that `live` returns.
+    /// Returns the brokers that should not lead: they reject writes, fail reads, or write much more slowly than a majority
+    /// of those that `live` returns.
     pub(crate) fn impaired(&self, live: impl FnOnce() -> BTreeSet<BrokerId>) -> BTreeSet<BrokerId> {
         if self.0.read().is_empty() {
             return BTreeSet::new();
@@ -91,7 +93,7 @@ impl Conditions {
         latencies.sort_unstable();
         let of_majority = latencies.get(latencies.len() / 2).copied().unwrap_or(0);
         let too_slow_ms = MIN_SLOW_MS.max(of_majority.saturating_mul(SLOW_FACTOR));
-        self.brokers(|condition| condition.rejects_writes || condition.write_ms >= too_slow_ms)
+        self.brokers(|condition| condition.rejects_writes || condition.fails_reads || condition.write_ms >= too_slow_ms)
     }
 
     /// Returns the bytes that follow the report of leaders in a broker's gossip. Earlier versions ignore them there.

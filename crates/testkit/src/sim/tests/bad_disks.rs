@@ -321,3 +321,25 @@ fn a_topic_is_created_at_any_moment_of_a_disk_failure() {
         });
     }
 }
+
+#[test]
+fn a_broker_that_cannot_read_its_segments_lets_the_others_lead_until_it_can() {
+    in_simulated_time(1, async {
+        let (context, topic) = balanced_cluster(3).await;
+        write_to_all(&context, &topic, 1000).await;
+        let client = client_of(&context.fleet);
+        let leader = async || client.topic("orders").await.unwrap().partitions[0].leader;
+        let first = leader().await.unwrap();
+        let node = &context.fleet.nodes()[first.0 as usize - 1];
+        sleep(BALANCING_TIME).await; // until the record is in its segment
+        node.disk().fail_reads("topics/orders", 0..u64::MAX);
+        let (topic, begun) = (client.topic("orders").await.unwrap(), Instant::now());
+        assert_eq!(client.fetch_now(&topic, &[(0, 0)].into()).await.unwrap().len(), 1);
+        assert!(begun.elapsed() < heal::FAILOVER_TIMEOUT);
+        sleep(BALANCING_TIME).await;
+        assert_ne!(leader().await, Some(first));
+        node.disk().heal();
+        let leads = |it: &client::Quorum| it.leader == Some(first);
+        until("a leader again", async || client.shards().await.unwrap().iter().any(leads)).await;
+    });
+}
