@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use amqp_routing::Name;
+use config::QUEUE_OWNER;
 use controller::ClusterImage;
 use model::ErrorCode;
 use security::{ANONYMOUS, CLUSTER, Operation, Requester, ResourceType, Verdict};
@@ -84,6 +85,9 @@ impl Permissions<'_> {
         if queue.is_some_and(|queue| self.is_denied(operation, name) || self.denies_queue(operation, queue)) {
             return false;
         }
+        if (resource, operation) == (ResourceType::Topic, Operation::Write) && self.denies_owner_of(name) {
+            return false;
+        }
         match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
             (Verdict::Allowed, _) | (_, Verdict::Allowed) => true,
             (Verdict::NoRules, Verdict::NoRules) => authorizer.allows_without_rules,
@@ -97,6 +101,13 @@ impl Permissions<'_> {
             return None;
         }
         Some(&self.image.topology().queue_of_topic(self.image.topic(topic)?.id)?.name)
+    }
+
+    /// Returns true if a deny ACL forbids sending to the queue for which `tidelog queue create` has created a topic. Other
+    /// denials do not carry over: a viewer may read the topic, but not the queue.
+    fn denies_owner_of(&self, topic: &str) -> bool {
+        let owner = || self.image.topic(topic)?.configs.get(QUEUE_OWNER);
+        self.image.acls().has_denials() && owner().is_some_and(|queue| self.is_denied(Operation::Write, queue))
     }
 
     /// Returns true if a deny ACL matches an operation on a queue or an exchange, by its bare name or by its path.

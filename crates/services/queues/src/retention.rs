@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
-use config::QUEUE_OWNER;
-use controller::{ClusterImage, Resource, TopicImage};
+use controller::TopicImage;
 use model::PartitionId;
 
 use crate::service::Queues;
@@ -28,7 +27,7 @@ impl Queues {
             end: self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed)),
             is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
         });
-        let Some(group) = owning_group(&image, image.topic_by_id(partition.topic)?) else { return pushed };
+        let Some(group) = owner_of(&image, image.topic_by_id(partition.topic)?) else { return pushed };
         // An idle queue is not open yet, and would keep its records forever.
         let group: Arc<str> = group.into();
         let opened = self.share_partition(&group, partition, &self.shares.settings_of(self, &group)).await;
@@ -46,12 +45,4 @@ impl Queues {
             |own: &Arc<TopicImage>| has_other_reader(own) || dead_letter_writers(&image, own).next().is_some();
         self.has_queue_level(1) && image.topic_by_id(id).is_some_and(is_used)
     }
-}
-
-/// Returns the group of the queue for which a topic was created. If only the topic for its workers was deleted, the group
-/// still has its settings, and `tidelog queue create` resumes the queue.
-fn owning_group<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Option<&'a str> {
-    let name = topic.configs.get(QUEUE_OWNER)?;
-    let has_group = || image.settings(&Resource::Group(name.clone())).is_some_and(|settings| !settings.is_empty());
-    (owner_of(image, topic).is_some() || has_group()).then_some(name.as_str())
 }

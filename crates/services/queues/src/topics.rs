@@ -34,13 +34,18 @@ pub(crate) fn share_queue_topic<'a>(image: &'a ClusterImage, name: &Name) -> Opt
 /// Returns the topic that `tidelog queue create` has created for a queue.
 pub(crate) fn own_topic_of<'a>(image: &'a ClusterImage, queue: &TopicImage) -> Option<&'a TopicImage> {
     let source: &TopicImage = image.topic(queue.queue_source()?)?;
-    (owner_of(image, source)?.id == queue.id).then_some(source)
+    (owner_of(image, source)? == queue.name.as_str()).then_some(source)
 }
 
-/// Returns the queue for which `tidelog queue create` has created a topic.
-pub(crate) fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
-    let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
-    (queue.queue_source() == Some(topic.name.as_str())).then_some(queue)
+/// Returns the name of the queue for which `tidelog queue create` has created a topic. If only the topic for its workers was
+/// deleted, its group still has settings, and the same command resumes the queue.
+pub(crate) fn owner_of<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Option<&'a str> {
+    let name = topic.configs.get(QUEUE_OWNER)?;
+    let is_owner = match image.topic(name).and_then(|queue| queue.queue_source()) {
+        Some(source) => source == topic.name.as_str(),
+        None => image.settings(&Resource::Group(name.clone())).is_some_and(|settings| !settings.is_empty()),
+    };
+    is_owner.then_some(name.as_str())
 }
 
 /// Returns the topic that was created for a queue of any kind.

@@ -94,9 +94,13 @@ impl QueueClient {
         Ok(bounds.iter().any(|(_, offsets)| !offsets.is_empty()))
     }
 
-    /// Creates a missing list if it may have messages, for a command that removes some.
-    async fn adopt(&self, name: &Name) -> Result<(), ClientError> {
-        if self.has_plain_records(name).await? { self.create_list(name, None).await } else { Ok(()) }
+    /// Creates a missing list if it may have messages, for a command that removes some. Returns true if it has done so.
+    async fn adopt(&self, name: &Name) -> Result<bool, ClientError> {
+        let has_records = self.has_plain_records(name).await?;
+        if has_records {
+            self.create_list(name, None).await?;
+        }
+        Ok(has_records)
     }
 
     /// Checks that a missing list may be called empty, for a command that must not change a topic.
@@ -184,14 +188,11 @@ impl QueueClient {
     }
 
     async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
-        let mut from = self.readable_list(name)?;
-        if from.is_none() {
-            match selection {
-                Selection::Range { .. } => self.check_is_empty(name).await?,
-                _ => self.adopt(name).await?,
-            }
-            from = self.readable_list(name)?;
-        }
+        let from = match self.readable_list(name)? {
+            None if matches!(selection, Selection::Range { .. }) => self.check_is_empty(name).await.map(|()| None)?,
+            None if self.adopt(name).await? => self.readable_list(name)?,
+            found => found,
+        };
         let Some(from) = from else { return Ok(None) };
         self.check_deliverable(&from)?;
         let reply = self.ask(from.queue(), Request::Select(selection)).await?;

@@ -106,6 +106,14 @@ struct Log {
     progress: StoredProgress,
 }
 
+impl Log {
+    /// Returns true if the log's last epoch is not stored yet. Once it is the leader's own, the log need not be locked.
+    fn has_new_epoch(&self) -> bool {
+        let stored = self.progress.state.log_epoch;
+        stored != Some(self.led.leader_epoch) && stored != lost_offsets::log_epoch(&self.led)
+    }
+}
+
 /// Runs a queue until it is deleted or has another leader.
 pub(super) async fn run(
     service: Arc<Queues>,
@@ -192,8 +200,7 @@ impl Owner {
             let now_ms = self.service.env.stable_clock.now_ms();
             self.update_definition(now_ms);
             // The next owner trusts holds only up to the stored epoch. This also lets tools find the group of a new queue.
-            if self.messages.log().is_some_and(|log| log.progress.state.log_epoch != lost_offsets::log_epoch(&log.led))
-            {
+            if self.messages.log().is_some_and(Log::has_new_epoch) {
                 self.queue.request_snapshot();
             }
             received.drain(..).for_each(|input| self.take(input, now_ms));

@@ -198,10 +198,10 @@ impl Relay {
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
                 let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
-                (reply.delivery, reply.ready) = self.take_one(member).await?;
+                (reply.delivery, reply.ready) = self.take_and_count(Some(member)).await?;
             }
             Request::Extend(offset) => self.extend(offset).await?,
-            Request::Count { is_use: true } => reply.ready = self.count().await?,
+            Request::Count { is_use: true } => reply.ready = self.take_and_count(None).await?.1,
             Request::Count { is_use: false } => {}
             Request::Flush => {
                 self.flushes.insert(id, client);
@@ -217,33 +217,25 @@ impl Relay {
         Ok(Some(reply))
     }
 
-    /// Locks the next record for a member, if there is one, and counts those that are ready.
-    async fn take_one(&mut self, member: ConsumerId) -> Result<(Option<Delivery>, u64), QueueError> {
+    /// Locks the next record for a member, if there are both, and counts those that are ready.
+    async fn take_and_count(&mut self, member: Option<ConsumerId>) -> Result<(Option<Delivery>, u64), QueueError> {
         let deadline = Instant::now() + LEADER_TIMEOUT;
-        loop {
-            match self.take(member, 1, &Worker::default(), LOAD_TIMEOUT).await {
-                Ok(mut taken) => {
-                    // A partition without a leader does not keep the others' records back, but the queue must not look empty.
-                    let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
-                    if is_complete || !taken.is_empty() {
-                        return Ok((taken.pop(), ready));
-                    }
+        while Instant::now() < deadline {
+            let taken = match member {
+                Some(member) => self.take(member, 1, &Worker::default(), LOAD_TIMEOUT).await,
+                None => Ok(Vec::new()),
+            };
+            if !matches!(taken, Err(QueueError::Unavailable)) {
+                let delivery = taken?.pop();
+                // A partition without a leader does not keep the others' records back, but the queue must not look empty.
+                let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
+                if is_complete || delivery.is_some() {
+                    return Ok((delivery, ready));
                 }
-                Err(QueueError::Unavailable) => {}
-                Err(error) => return Err(error),
             }
-            pause_before(deadline).await?;
+            sleep(RETRY_BACKOFF).await;
         }
-    }
-
-    async fn count(&mut self) -> Result<u64, QueueError> {
-        let deadline = Instant::now() + LEADER_TIMEOUT;
-        loop {
-            if let (ready, true) = self.service.count_ready(&self.group, &self.source).await {
-                return Ok(ready);
-            }
-            pause_before(deadline).await?;
-        }
+        Err(QueueError::Unavailable)
     }
 
     fn send(&self, event: Event) {
@@ -412,13 +404,4 @@ impl Relay {
 async fn back_off<T>() -> Result<T, QueueError> {
     sleep(RETRY_BACKOFF).await;
     Err(QueueError::Unavailable)
-}
-
-/// Pauses before another attempt, or fails if the time is up.
-async fn pause_before(deadline: Instant) -> Result<(), QueueError> {
-    if Instant::now() >= deadline {
-        return Err(QueueError::Unavailable);
-    }
-    sleep(RETRY_BACKOFF).await;
-    Ok(())
 }

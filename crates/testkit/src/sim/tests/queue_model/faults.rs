@@ -113,6 +113,12 @@ impl Player<'_> {
         let at = self.at(0);
         let topic = self.valid(at.client.topic(&at.topic()).await.map_err(Into::into))?;
         let Some(topic) = topic.filter(|topic| topic.partitions.len() == 1) else { return Ok(()) };
+        self.lose_first_partition(&topic).await
+    }
+
+    /// Empties the disk with a partition's only replica, and accepts the loss.
+    pub(super) async fn lose_first_partition(&mut self, topic: &client::Topic) -> Result<(), Broken> {
+        let at = self.at(0);
         let node = self.context.fleet.nodes()[topic.partitions[0].replicas[0].0 as usize - 1].clone();
         node.stop_restoring();
         self.restart(&[node], Down::Kill, Node::wipe).await?;

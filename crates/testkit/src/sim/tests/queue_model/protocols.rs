@@ -304,7 +304,7 @@ impl<'a> Protocols<'a> {
     }
 
     /// Returns the last number or string of a command's reply, or `None` for a null.
-    async fn redis(&self, words: &[&str]) -> Answer<Option<String>> {
+    pub(super) async fn redis(&self, words: &[&str]) -> Answer<Option<String>> {
         Ok(self.redis_values(words).await?.pop())
     }
 

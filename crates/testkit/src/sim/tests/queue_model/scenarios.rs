@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use security::Permission;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
+use super::kafka::acl;
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
 use super::player::Player;
 use crate::sim::fault::Down;
@@ -227,5 +229,51 @@ fn retention_keeps_the_jobs_of_a_queue_whose_topic_for_workers_is_missing() {
         sleep(10 * SECOND).await;
         at.create().await.unwrap();
         assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
+    });
+}
+
+#[test]
+fn the_commit_of_a_lost_job_does_not_finish_a_prefetched_one() {
+    with_queue_of(Origin::Share, 3, &[Feature::OneReplica], async |mut player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        let old = at.fetch_from_lane(0).await.unwrap().unwrap();
+        player.lose_first_partition(&at.client.topic(at.name()).await.unwrap()).await.unwrap();
+        at.purge(Via::Cli).await.unwrap();
+        at.send(Via::Kafka, 2).await.unwrap();
+        assert_eq!(at.fetch_from_lane(0).await.unwrap().unwrap().number, 2);
+        at.commit(&old).await.unwrap();
+        let again = at.fetch_from_lane(1).await.unwrap().unwrap();
+        assert_eq!(again.number, 2);
+        at.commit(&again).await.unwrap();
+        assert_eq!(at.receive(Via::Cli, 60, Verdict::Accept).await.unwrap(), None, "a commit of the new epoch counts");
+    });
+}
+
+#[test]
+fn redis_takes_no_jobs_from_the_own_topic_of_a_queue() {
+    for lacks_workers_topic in [false, true] {
+        with_queue_of(Origin::Share, 1, &[], async |player| {
+            let at = player.at(0);
+            at.send(Via::Kafka, 1).await.unwrap();
+            if lacks_workers_topic {
+                at.client.delete_topic(at.name()).await.unwrap();
+            }
+            assert_eq!(at.redis(&["DEL", &at.topic()]).await.unwrap().as_deref(), Some("0"));
+            assert_eq!(at.redis(&["RPOP", &at.topic()]).await.unwrap(), None);
+            at.create().await.unwrap();
+            assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
+        });
+    }
+}
+
+#[test]
+fn a_denial_of_a_queue_keeps_producers_but_not_viewers_from_its_own_topic() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        at.client.add_acls(&[acl(at.name(), Permission::Deny)]).await.unwrap();
+        at.send(Via::Kafka, 2).await.unwrap_err();
+        at.read_topic().await.unwrap();
     });
 }
