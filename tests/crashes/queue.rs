@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::BaseRecord;
-use rdkafka::{Message, Offset};
-use support::librdkafka::{acknowledged, config, create_replicated_topic, producer, reader};
+use rdkafka::{Message, Offset, TopicPartitionList};
+use support::librdkafka::{acknowledged, config, create_replicated_topic, producer, read_messages, reader};
 use support::{LIMIT, alone, unique};
-use testkit::process::Cluster;
+use testkit::process::{Broker, Cluster};
 
 use crate::cluster::{BROKERS, broker_output, launches, restart, tidelog};
 
@@ -143,4 +143,33 @@ fn a_queue_whose_brokers_are_killed_in_turn_loses_no_message() {
     assert!((0..all).step_by(HOPELESS).all(|number| dead.contains(&number)), "{dead:?}");
     works.store(false, Ordering::Relaxed);
     workers.into_iter().for_each(|worker| worker.join().unwrap());
+}
+
+#[test]
+fn a_late_commit_finishes_no_job_of_a_queue_that_was_created_again() {
+    let broker = Broker::start().unwrap();
+    let address = &broker.address();
+    let run = |command: &str| tidelog(address, &command.split(' ').collect::<Vec<_>>()).run();
+    let create = "queue create jobs --workers 1 --prefetch 4 --backoff 0s";
+    run(create);
+    run("queue send jobs old old");
+    let mut config = config(address);
+    let worker: BaseConsumer = config.set("group.id", "workers").set("enable.auto.commit", "false").create().unwrap();
+    worker.subscribe(&["jobs"]).unwrap();
+    let old = read_messages(&worker, 2).pop().unwrap();
+    run("queue delete jobs");
+    run(create);
+    run("queue send jobs new new");
+    let count = |key: &str| {
+        let described = tidelog(address, &["queue", "describe", "jobs", "--json"]).finish().stdout;
+        serde_json::from_str::<serde_json::Value>(&described).unwrap()[key].as_i64()
+    };
+    let deadline = Instant::now() + LIMIT;
+    while count("in_work") != Some(2) {
+        assert!(Instant::now() < deadline, "the worker has prefetched nothing");
+    }
+    let mut offsets = TopicPartitionList::new();
+    offsets.add_partition_offset("jobs", 0, Offset::Offset(old.offset() + 1)).unwrap();
+    worker.commit(&offsets, CommitMode::Sync).unwrap();
+    assert_eq!(count("in_work"), Some(2));
 }

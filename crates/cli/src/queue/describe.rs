@@ -1,8 +1,6 @@
 //! `tidelog queue list` and `tidelog queue describe`: the messages of queues by their state.
 
-use admin::{
-    ATTEMPTS_SETTING, AmqpQueue, ConnectedWorkers, DEAD_LETTERS_SETTING, Listing, MessageCounts, Queue, QueueStatus,
-};
+use admin::{ATTEMPTS_SETTING, AmqpQueue, ConnectedWorkers, DEAD_LETTERS_SETTING, Listing, Queue, QueueStatus};
 use clap::Args;
 use client::{Client, Resource, ShareFigures, SharePartition};
 use model::{Clock, SystemClock};
@@ -49,7 +47,7 @@ impl List {
         for queue in &queues {
             let status = queue.summary(&client).await?;
             let (topic, workers, counts) = match queue {
-                Queue::Share(_) => (status.topics.join(",").into(), status.max_workers.into(), known_counts(&status)),
+                Queue::Share(_) => (status.topics.join(",").into(), status.max_workers.into(), status.counts),
                 Queue::Amqp(queue) => (queue.topic().into(), queue.details["consumers"].clone(), status.counts),
             };
             let counts = [counts.ready, counts.in_work, counts.delayed, counts.failed, status.dead_letters];
@@ -84,7 +82,7 @@ async fn describe_share(client: &Client, queue: &Queue, status: &QueueStatus) ->
         let found = settings.iter().find(|setting| setting.name == name);
         found.and_then(|setting| setting.value.clone()).filter(|value| !value.is_empty())
     };
-    let counts = known_counts(status);
+    let counts = status.counts;
     let mut details = Details::new();
     details.field("queue", queue.name());
     details.field("workers", status.max_workers);
@@ -155,11 +153,6 @@ fn partition_table(partitions: &[SharePartition]) -> Table {
         ]);
     }
     table
-}
-
-/// Adds up the partitions of a share group whose leaders have responded.
-fn known_counts(status: &QueueStatus) -> MessageCounts {
-    MessageCounts::of(&status.partitions.iter().filter(|it| it.figures.is_some()).cloned().collect::<Vec<_>>())
 }
 
 /// Formats the age of a record, such as `12s` or `3h`. Returns `None` for -1, which means there is no record.

@@ -6,7 +6,7 @@ use client::{Client, ClientError, OffsetAt, TopicPartition};
 use model::ErrorCode;
 
 use crate::progress::offsets_of;
-use crate::{Target, check_offset};
+use crate::{Target, check_offset, sources_of_queues};
 
 /// How to reset a group's offsets.
 #[derive(Clone, Copy)]
@@ -96,12 +96,19 @@ pub async fn rewind_groups(
     client: &Client,
     recreated: &[TopicPartition],
 ) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
-    let mut results = Vec::new();
+    let (queues, mut results) = (sources_of_queues(client, &client.known_topics().await?).await, Vec::new());
     for group in client.groups().await?.into_iter().filter(|group| group.kind != "share") {
         let rewind = async {
             let mut offsets = client.committed(&group.id).await?;
             offsets.retain(|partition, offset| std::mem::take(offset) > 0 && recreated.contains(partition));
-            if offsets.is_empty() { Ok(None) } else { move_group(client, &group.id, &offsets).await.map(Some) }
+            if offsets.is_empty() {
+                return Ok(None);
+            }
+            match move_group(client, &group.id, &offsets).await {
+                // A queue continues wherever its running workers are.
+                Err(_) if offsets.keys().all(|(topic, _)| queues.contains_key(topic)) => Ok(None),
+                moved => moved.map(Some),
+            }
         };
         if let Some(result) = rewind.await.transpose() {
             results.push((group.id, result));

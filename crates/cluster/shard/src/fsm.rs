@@ -144,7 +144,7 @@ impl Machine {
                 let ended = self.end_transaction(id.term, &end);
                 Outcome::Ended(ended.map_err(|error| Interrupted { error, batches_done: 0 })?)
             }
-            Command::Open(open) => self.as_of(open.as_of, |machine| machine.open_partitions(open.partitions)),
+            Command::Open(open) => self.as_of(open.as_of, |machine| machine.open_partitions(id.index, open.partitions)),
             Command::Close(close) => self.as_of(close.as_of, |machine| machine.close_partitions(close.ids)),
             Command::Expect(expect) => self.as_of(expect.as_of, |machine| machine.expect(id, expect)),
             Command::Import(import) => self.import(import, done)?,

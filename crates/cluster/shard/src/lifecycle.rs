@@ -15,7 +15,7 @@ use crate::producers::Producers;
 
 /// Returns the directory of a partition's files: `topics/<name>/<partition>-<topic id>`. The topic id distinguishes a
 /// deleted topic from a new topic of the same name; the name is only for human readers. A partition that came from
-/// another shard has the suffix `-<shard>-<entry>`, because its old replica may be on the same broker. Existing data
+/// another shard, or was recreated, has the suffix `-<shard>-<entry>`, because its old replica may be on the same broker. Existing data
 /// directories use these names, so they can't change.
 pub(crate) fn partition_dir(topics: &Path, topic: &TopicName, id: PartitionId, arrival: Option<Arrival>) -> PathBuf {
     let suffix = arrival.map(|it| format!("-{}-{}", it.shard.0, it.entry)).unwrap_or_default();
@@ -23,13 +23,14 @@ pub(crate) fn partition_dir(topics: &Path, topic: &TopicName, id: PartitionId, a
 }
 
 impl Machine {
-    pub(crate) fn open_partitions(&mut self, partitions: Vec<OpenPartition>) -> Outcome {
+    pub(crate) fn open_partitions(&mut self, index: u64, partitions: Vec<OpenPartition>) -> Outcome {
         for open in partitions {
             if self.partitions.contains_key(&open.id) {
                 continue; // a leader that does not know if the entry was applied proposes it again
             }
             self.dirty.insert(open.id);
-            self.create_partition(open, None, MoveState::Serving);
+            let arrival = open.is_recreated.then_some(Arrival { shard: self.group, entry: index });
+            self.create_partition(open, arrival, MoveState::Serving);
         }
         self.view.announce();
         Outcome::Done
@@ -37,7 +38,7 @@ impl Machine {
 
     /// Creates a partition without records.
     pub(crate) fn create_partition(&mut self, open: OpenPartition, arrival: Option<Arrival>, move_state: MoveState) {
-        let OpenPartition { id, topic, settings, epoch_base, start_offset, is_mirror } = open;
+        let OpenPartition { id, topic, settings, epoch_base, start_offset, is_mirror, .. } = open;
         let dir = partition_dir(&self.topics, &topic, id, arrival);
         let log = PartitionLog::create(self.files.clone(), dir, settings.log.clone(), start_offset);
         let mirror = is_mirror.then(MirrorState::default);

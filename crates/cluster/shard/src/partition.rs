@@ -51,13 +51,13 @@ pub enum MoveState {
     Leaving(u64),
 }
 
-/// Identifies a partition's arrival from another shard. Both fields are part of the name of the partition's directory.
+/// Identifies a partition's arrival from another shard, or its recreation. Both fields are part of the name of the partition's directory.
 /// Manifests store the field names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Arrival {
     /// This shard.
     pub(crate) shard: RaftGroupId,
-    /// The log index of the Expect entry that created the partition here.
+    /// The log index of the entry that created the partition here.
     pub(crate) entry: u64,
 }
 

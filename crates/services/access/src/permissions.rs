@@ -4,9 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use amqp_routing::Name;
-use config::QUEUE_OWNER;
+use config::{QUEUE_OWNER, own_topic_name};
 use controller::ClusterImage;
 use model::ErrorCode;
+use node::is_queue;
 use security::{ANONYMOUS, CLUSTER, Operation, Requester, ResourceType, Verdict};
 
 use crate::peer::Peer;
@@ -82,10 +83,9 @@ impl Permissions<'_> {
         }
         let decide = |name| self.image.acls().decide(&self.requester, operation, resource, name);
         let queue = if resource == ResourceType::Topic { self.queue_of(name) } else { None };
-        if queue.is_some_and(|queue| self.is_denied(operation, name) || self.denies_queue(operation, queue)) {
-            return false;
-        }
-        if (resource, operation) == (ResourceType::Topic, Operation::Write) && self.denies_owner_of(name) {
+        if queue.is_some_and(|queue| self.is_denied(operation, name) || self.denies_queue(operation, queue))
+            || self.denies_part_of_queue(operation, resource, name)
+        {
             return false;
         }
         match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
@@ -103,11 +103,25 @@ impl Permissions<'_> {
         Some(&self.image.topology().queue_of_topic(self.image.topic(topic)?.id)?.name)
     }
 
-    /// Returns true if a deny ACL forbids sending to the queue for which `tidelog queue create` has created a topic. Other
-    /// denials do not carry over: a viewer may read the topic, but not the queue.
-    fn denies_owner_of(&self, topic: &str) -> bool {
-        let owner = || self.image.topic(topic)?.configs.get(QUEUE_OWNER);
-        self.image.acls().has_denials() && owner().is_some_and(|queue| self.is_denied(Operation::Write, queue))
+    /// Returns true if a deny ACL for a queue from `tidelog queue create` covers one of its parts: the topic for its workers,
+    /// its group, or a change of its own topic. A viewer may read that topic, but not the queue.
+    fn denies_part_of_queue(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        let acls = self.image.acls();
+        if !acls.has_denials() {
+            return false;
+        }
+        let owner_of = |topic: &str| Some(self.image.topic(topic)?.configs.get(QUEUE_OWNER)?.as_str());
+        let only_looks = matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
+        let queue = match resource {
+            ResourceType::Topic | ResourceType::Group if self.image.topic(name).is_some_and(|it| is_queue(it)) => {
+                Some(name)
+            }
+            ResourceType::Topic if !only_looks => owner_of(name),
+            ResourceType::Group => owner_of(&own_topic_name(name)), // the topic for its workers may be missing
+            _ => None,
+        };
+        let denies = |name: &str| acls.denies(&self.requester, operation, ResourceType::Topic, name);
+        queue.is_some_and(|queue| denies(queue) || denies(&Name::in_default_vhost(queue).path()))
     }
 
     /// Returns true if a deny ACL matches an operation on a queue or an exchange, by its bare name or by its path.
@@ -138,6 +152,7 @@ impl Permissions<'_> {
     /// Returns true if a deny ACL matches an operation on a topic.
     pub fn is_denied(&self, operation: Operation, topic: &str) -> bool {
         self.image.acls().denies(&self.requester, operation, ResourceType::Topic, topic)
+            || self.denies_part_of_queue(operation, ResourceType::Topic, topic)
     }
 
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.

@@ -170,6 +170,8 @@ fn new_and_changed_partitions(service: &Maintenance, here: &ShardReplica, topics
                     epoch_base: place.base_epoch,
                     start_offset: 0,
                     is_mirror,
+                    // A new mirror begins with the epochs of its source.
+                    is_recreated: place.base_epoch > 0 && !is_mirror,
                 }),
             }
         }

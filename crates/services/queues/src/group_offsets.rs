@@ -100,9 +100,8 @@ impl Queues {
             for partition in &topic.partitions {
                 let lane = PartitionId { topic: topic.id, index: partition.partition };
                 let place = (*position, partition.partition);
-                let epoch = Some(partition.leader_epoch).filter(|epoch| *epoch >= 0);
                 if !errors.contains_key(&place)
-                    && let Err(error) = self.commit_lane(lane, partition.offset, Some(client), epoch).await
+                    && let Err(error) = self.commit_lane(lane, partition.offset, Some(client)).await
                 {
                     errors.insert(place, error);
                 }

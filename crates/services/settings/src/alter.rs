@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use access::Client;
 use backup_sync::Confirmed;
-use config::{ConfigError, DEAD_LETTERS_SETTING, Owner};
+use config::{ConfigError, DEAD_LETTERS_SETTING, Owner, QUEUE_OWNER};
 use controller::{
     ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
 };
@@ -172,7 +172,14 @@ impl SettingsService {
         }
         let owner = resource::owner(&resource);
         let before = image.settings(&resource).cloned().unwrap_or_default();
-        let changes = changes(owner, &before, request)?;
+        let mut changes = changes(owner, &before, request)?;
+        // Tools that replace all settings of a topic don't know this one, without which retention deletes unfinished jobs.
+        if let Some(queue) = before.get(QUEUE_OWNER)
+            && request.replace
+            && changes.iter().all(|change| change.name != QUEUE_OWNER)
+        {
+            changes.push(SettingChange { name: QUEUE_OWNER.to_owned(), value: Some(queue.clone()), expected: None });
+        }
         let (after, named) = outcome(&before, &changes, request.replace);
         let reject = |reason: ConfigError| Rejection::new(reason.code(), reason.to_string());
         owner.check_change(&after, &named, &self.config()).map_err(reject)?;

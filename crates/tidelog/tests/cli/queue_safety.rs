@@ -115,3 +115,22 @@ fn a_setting_neither_breaks_a_queue_nor_turns_a_topic_into_one() {
     run(at, &["config", "set", "topic", "work", "queue.prefetch=2"]);
     assert_eq!(work(at), "1\n2\n3\n");
 }
+
+#[test]
+fn a_queue_whose_topic_for_workers_was_deleted_is_continued_or_deleted_but_not_replaced() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["topic", "create", "other"]);
+    run(at, &["queue", "create", "jobs"]);
+    run(at, &["queue", "send", "jobs", "1", "2"]);
+    run(at, &["topic", "delete", "jobs", "--yes"]);
+    run(at, &["queue", "create", "jobs", "--topic", "jobs-messages"]);
+    assert_eq!(json(at, &["queue", "describe", "jobs"])["ready"], 2);
+
+    run(at, &["topic", "delete", "jobs", "--yes"]);
+    let on_other = ["queue", "create", "jobs", "--topic", "other"];
+    assert!(fail(at, &on_other).contains("`tidelog queue delete jobs`"));
+    run(at, &["queue", "delete", "jobs", "--yes"]);
+    run(at, &on_other);
+    assert_eq!(json(at, &["queue", "describe", "jobs"])["ready"], 0);
+}

@@ -151,6 +151,12 @@ pub async fn dead_letters_left(
 /// # Errors
 /// Returns the cluster's error.
 pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str) -> Result<i64, ClientError> {
+    // A list of queues would wait for the client's whole timeout at each of them.
+    if client.topic(topic).await?.partitions.iter().any(|partition| partition.leader.is_none()) {
+        return Err(ClientError::Invalid(format!(
+            "a partition of {topic} has no leader: see `tidelog cluster status`"
+        )));
+    }
     Ok(dead_letters_left(client, queue, topic).await?.values().map(PendingDeadLetters::count).sum())
 }
 

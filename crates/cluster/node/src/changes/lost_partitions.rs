@@ -16,11 +16,6 @@ use crate::node::Node;
 const EPOCH_STEP: i32 = 1000;
 
 impl Node {
-    /// Returns true if a partition was recreated empty after it had this leader epoch.
-    pub fn is_before_loss(&self, partition: PartitionId, epoch: i32) -> bool {
-        self.image().partition(partition).is_some_and(|place| epoch < place.base_epoch - EPOCH_STEP / 2)
-    }
-
     /// Recreates partitions of the `lost` shards as empty partitions, and waits up to `within` until they have leaders.
     /// Each partition succeeds or fails independently.
     pub async fn recreate_empty(

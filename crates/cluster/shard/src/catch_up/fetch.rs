@@ -199,10 +199,13 @@ impl Fetch<'_> {
         let offered: BTreeSet<PartitionId> = state.partitions.iter().map(|offered| offered.id).collect();
         let ours = self.here.view.all();
         match ours.iter().find(|it| !offered.contains(&it.id) && self.source.is_assigned(it.id)) {
-            Some(it) => Err(io::Error::other(format!(
-                "the leader lacks partition {}-{}, and this broker has not learned of its removal",
-                it.topic, it.id.index
-            ))),
+            Some(it) => Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!(
+                    "the leader lacks partition {}-{}, and this broker has not learned of its removal",
+                    it.topic, it.id.index
+                ),
+            )),
             None => Ok(()),
         }
     }

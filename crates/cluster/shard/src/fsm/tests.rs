@@ -127,7 +127,15 @@ fn opening(index: i32) -> OpenPartition {
     let log = LogSettings { segment_bytes: 400, ..LogSettings::default() };
     let settings = PartitionSettings { log, producer_expiration_ms: 1000, file_delete_delay_ms: 10 };
     let topic = TopicName::parse("orders").unwrap();
-    OpenPartition { id: partition(index), topic, settings, epoch_base: 0, start_offset: 0, is_mirror: false }
+    OpenPartition {
+        id: partition(index),
+        topic,
+        settings,
+        epoch_base: 0,
+        start_offset: 0,
+        is_mirror: false,
+        is_recreated: false,
+    }
 }
 
 fn open(clock_ms: i64, as_of: u64, indexes: &[i32]) -> Bytes {

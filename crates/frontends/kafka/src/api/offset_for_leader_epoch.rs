@@ -51,5 +51,9 @@ fn end_of(context: &Context, topic: &str, requested: &OffsetForLeaderPartition) 
     let led = broker.led(&image, topic, requested.partition);
     let led = led.inspect_err(|error| note_redirect(context, *error, topic, requested.partition))?;
     check_epoch(requested.current_leader_epoch, led.leader_epoch)?;
+    // An unused partition of a queue begins wherever its consumer is. A consumer that went back to 0 would reuse offsets.
+    if node::is_queue(topic) && led.partition.log.log_end() == 0 {
+        return Ok((requested.leader_epoch, i64::MAX));
+    }
     Ok(led.end_of_epoch(requested.leader_epoch).unwrap_or((-1, -1)))
 }

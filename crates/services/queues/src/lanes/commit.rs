@@ -5,7 +5,8 @@
 //! * A commit acknowledges only records that were fetched with the same client id, and releases the others.
 //! * A client with the same id may be the successor of a dead worker. It can only skip records by seeking to an offset that
 //!   ListOffsets reports, so [that offset](Queues::end_of_lane) is not behind any record that the client could acknowledge.
-//! * A lane that was lost and recreated reuses its offsets. A commit with a leader epoch from before releases the records.
+//! * A worker may outlive its lane, which is lost or deleted and then created again. The new lane begins at that worker's
+//!   position, so that a late commit of an old record covers no new one.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -35,13 +36,12 @@ impl Queues {
         lane: PartitionId,
         offset: i64,
         client: Option<ClientTag>,
-        leader_epoch: Option<i32>,
     ) -> Result<(), ErrorCode> {
         let leader = self.leader_at(lane)?;
         if leader != self.id() {
-            return self.send_order(leader, Order::Commit { lane, offset, client, leader_epoch }).await.map(drop);
+            return self.send_order(leader, Order::Commit { lane, offset, client }).await.map(drop);
         }
-        self.lane(lane)?.commit(self, offset, client, leader_epoch).await
+        self.lane(lane)?.commit(self, offset, client).await
     }
 
     /// Returns the end offset of a lane for a client that may seek there.
@@ -82,22 +82,15 @@ impl Queues {
 impl Lane {
     /// Acknowledges the records before a lane offset that `client` has fetched and not released. Waits until the change is
     /// durable.
-    async fn commit(
-        &self,
-        service: &Arc<Queues>,
-        offset: i64,
-        client: Option<ClientTag>,
-        leader_epoch: Option<i32>,
-    ) -> Result<(), ErrorCode> {
+    async fn commit(&self, service: &Arc<Queues>, offset: i64, client: Option<ClientTag>) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
         let to = offset.min(self.partition.log.log_end());
         if to <= self.acknowledged.load(Ordering::Acquire) {
             return Ok(());
         }
         let deliveries = self.deliveries(service, self.acknowledged(), to).await?;
-        let is_read =
-            offset == to && !leader_epoch.is_some_and(|epoch| service.is_before_loss(self.partition.id, epoch));
-        let is_own = |delivery: &Delivery| is_read && delivery.may_be_acknowledged_by(client);
+        // No worker has read up to an offset beyond the end.
+        let is_own = |delivery: &Delivery| offset == to && delivery.may_be_acknowledged_by(client);
         let (own, skipped): (Vec<_>, Vec<_>) = deliveries.into_iter().partition(is_own);
         self.settle(service, &own, Verdict::Accept).await?;
         self.give_up(service, &skipped, to).await?;
@@ -130,7 +123,7 @@ impl Lane {
     }
 
     /// Durably removes the references before an offset.
-    async fn trim(&self, service: &Queues, offset: i64) -> Result<(), ErrorCode> {
+    pub(super) async fn trim(&self, service: &Queues, offset: i64) -> Result<(), ErrorCode> {
         if offset <= self.partition.log.log_start() {
             return Ok(());
         }

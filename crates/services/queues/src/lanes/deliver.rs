@@ -20,6 +20,10 @@ use crate::lanes::source::Taker;
 use crate::lanes::take::{ATTEMPT, Message};
 use crate::service::Queues;
 
+/// The highest offset at which a new lane may begin. Late commits for higher ones lie beyond the end of a lane that begins at 0,
+/// where they acknowledge nothing.
+const MAX_SKIPPED: i64 = 50_000;
+
 impl Queues {
     /// Returns a lane that this broker leads.
     pub(super) fn lane(&self, id: PartitionId) -> Result<Arc<Lane>, ErrorCode> {
@@ -48,6 +52,9 @@ impl Lane {
         limit: &mut PrefetchLimit,
     ) -> Result<Option<Bytes>, ErrorCode> {
         let _turn = self.turn.lock().await;
+        if self.partition.log.log_end() == 0 && (1..=MAX_SKIPPED).contains(&offset) {
+            self.skip_to(service, offset).await?;
+        }
         let end = self.partition.log.log_end();
         if !(0..=end).contains(&offset) {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -91,6 +98,14 @@ impl Lane {
         self.batch(first, &messages).map(Some)
     }
 
+    /// Makes a new lane begin after the offsets that its consumer knows from an [earlier one](super::commit).
+    async fn skip_to(&self, service: &Queues, offset: i64) -> Result<(), ErrorCode> {
+        let (mut blanks, now_ms) = (BatchBuilder::new(), service.env.stable_clock.now_ms());
+        (0..offset).for_each(|_| blanks.push(now_ms, None, None, &[]));
+        self.append(service, &blanks).await?;
+        self.trim(service, offset).await
+    }
+
     /// Releases records that never reached the consumer, without counting a delivery attempt. A background task retries
     /// until `until`, when the locks expire anyway.
     fn release_undelivered(&self, service: &Arc<Queues>, records: Vec<Reference>, until: Instant) {
@@ -128,7 +143,11 @@ impl Lane {
                 references.push(now_ms, None, Some(&reference), &[]);
             }
         }
-        let batch = references.build().map_err(|_| ErrorCode::UnknownServerError)?;
+        self.append(service, &references).await
+    }
+
+    async fn append(&self, service: &Queues, batch: &BatchBuilder) -> Result<i64, ErrorCode> {
+        let batch = batch.build().map_err(|_| ErrorCode::UnknownServerError)?;
         let appended = service.partitions.append_here(PartitionBatch { partition: self.partition.id, batch }).await;
         appended.map_err(|rejected| rejected.code)
     }

@@ -72,9 +72,6 @@ pub(crate) enum Order {
         /// The client that commits. Earlier versions do not send it.
         #[serde(default)]
         client: Option<ClientTag>,
-        /// The leader epoch of the last record that the client has read. Earlier versions do not send it.
-        #[serde(default)]
-        leader_epoch: Option<i32>,
     },
     Clear {
         lane: PartitionId,
@@ -246,8 +243,8 @@ impl Queues {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);
                 self.wait_here(&queue.into(), &partitions, deadline).await.map(|()| Vec::new())
             }
-            Order::Commit { lane, offset, client, leader_epoch } => {
-                Box::pin(self.commit_lane(lane, offset, client, leader_epoch)).await.map(|()| Vec::new())
+            Order::Commit { lane, offset, client } => {
+                Box::pin(self.commit_lane(lane, offset, client)).await.map(|()| Vec::new())
             }
             Order::Clear { lane } => self.lane(lane)?.clear(self).await.map(|()| Vec::new()),
         }

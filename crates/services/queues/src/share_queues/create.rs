@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Client;
-use config::QUEUE_OWNER;
+use config::{QUEUE_OWNER, own_topic_name};
 use controller::{Rejection, Settings, TopicImage, TopicSpec};
 use model::{ErrorCode, PartitionId};
 use queue_spec::{QueueSpec, ShareParts};
@@ -17,6 +17,7 @@ use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
 use crate::push::routes::has_route_to;
 use crate::service::Queues;
+use crate::topics::owner_of;
 
 /// The checked topics of a new queue.
 struct Plan {
@@ -84,11 +85,12 @@ impl Queues {
         let mut starts = self.start_offsets(parts).await?;
 
         self.prepare_dead_letters(client, dead_letters).await?;
-        let mut begin: fn(_) -> GroupChange = GroupChange::Reset;
+        // Perhaps only the topic for workers was deleted.
+        let is_resumed = self.image().topic(&parts.source).is_some_and(|it| it.configs.get(QUEUE_OWNER) == Some(name));
+        let begin = if is_resumed { GroupChange::Resume } else { GroupChange::Reset };
         if let Some(own) = own_source {
             if let Some(existing) = self.create_unless_taken(client, own).await? {
                 check_source(parts, &existing)?;
-                begin = GroupChange::Resume; // perhaps only the topic for workers was deleted
             }
             starts = self.start_offsets(parts).await?;
         }
@@ -121,7 +123,14 @@ impl Queues {
         if has_route_to(&self.image(), name) {
             require_on_topic(client, Operation::Write, source)?;
         }
-        match self.image().topic(source) {
+        let (image, own_name) = (self.image(), own_topic_name(name));
+        if *source != own_name && image.topic(&own_name).is_some_and(|own| owner_of(&image, own).is_some()) {
+            let reason = format!(
+                "an earlier queue {name} has left {own_name}: omit --topic to continue it, or run `tidelog queue delete {name}`"
+            );
+            return Err(Rejection::invalid_request(reason).into());
+        }
+        match image.topic(source) {
             Some(existing) => check_source(parts, existing)?,
             None if parts.is_own_source => {}
             None => {

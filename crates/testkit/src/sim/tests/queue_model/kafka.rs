@@ -6,14 +6,13 @@ use record::{BatchView, Records};
 use security::{Acl, Operation, Permission, ResourceType};
 use setup::{Inputs, Seeding, Setup};
 use wire::StrBytes;
-use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch};
 use wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
-use wire::messages::{OffsetCommitRequest, ShareAcknowledgeRequest, ShareFetchRequest};
+use wire::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 
 use super::plan::Verdict;
 use super::protocols::{Answer, KEY, Protocols, number_of};
-use crate::sim::client::{Connection, Contacts};
+use crate::sim::client::Connection;
 use crate::sim::fleet::address;
 
 /// The consumer group of the lane's worker.
@@ -25,8 +24,7 @@ const MAX_WAIT_MS: i32 = 1500;
 /// A message that a Kafka worker has fetched from the first lane.
 pub(super) struct Job {
     pub(super) number: u64,
-    offset: i64,
-    leader_epoch: i32,
+    pub(super) offset: i64,
 }
 
 impl Protocols<'_> {
@@ -43,8 +41,7 @@ impl Protocols<'_> {
         let lane = (self.name().to_owned(), 0);
         let position = self.client.committed(WORKERS).await?.get(&lane).copied().unwrap_or(0);
         let Some(job) = self.fetch_from_lane(position).await? else { return Ok(None) };
-        self.client.commit(WORKERS, &[(lane, job.offset + 1)].into()).await?;
-        Ok(Some(job.number))
+        self.commit(&job).await.map(|()| Some(job.number))
     }
 
     pub(super) async fn fetch_from_lane(&self, position: i64) -> Answer<Option<Job>> {
@@ -53,24 +50,15 @@ impl Protocols<'_> {
             if let Some(fetched) = self.client.fetch_now(&topic, &[(0, position)].into()).await?.pop() {
                 let batch = fetched.batches().next().ok_or("no batch")?;
                 let (offset, number) = first_record(&batch, position)?.ok_or("no record")?;
-                return Ok(Some(Job { number, offset, leader_epoch: batch.head().leader_epoch() }));
+                return Ok(Some(Job { number, offset }));
             }
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
         }
         Ok(None)
     }
 
-    /// Commits a job with its leader epoch, as Java and librdkafka do.
     pub(super) async fn commit(&self, job: &Job) -> Answer<()> {
-        let partition = OffsetCommitRequestPartition::default().with_committed_offset(job.offset + 1);
-        let partitions = vec![partition.with_committed_leader_epoch(job.leader_epoch)];
-        let topic = OffsetCommitRequestTopic::default().with_name(StrBytes::from_static_str(self.name()).into());
-        let request = OffsetCommitRequest::default()
-            .with_group_id(StrBytes::from_static_str(WORKERS).into())
-            .with_topics(vec![topic.with_partitions(partitions)]);
-        let coordinator = Contacts::new(&self.context, "worker").coordinator(WORKERS).await.ok_or("no coordinator")?;
-        let mut connection = Connection::open(&self.context, &coordinator, "tidelog").or(Err("the broker is down"))?;
-        check(connection.call(8, &request).await.or(Err("no response"))?.topics[0].partitions[0].error_code)
+        Ok(self.client.commit(WORKERS, &[((self.name().to_owned(), 0), job.offset + 1)].into()).await?)
     }
 
     /// Takes a message as a member of the queue's share group, from any partition. Like Kafka's client, it waits for a leader

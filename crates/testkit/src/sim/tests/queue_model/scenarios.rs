@@ -3,15 +3,21 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use model::BrokerId;
 use security::Permission;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
+use wire::messages::AlterConfigsRequest;
+use wire::messages::alter_configs_request::AlterConfigsResource;
 
 use super::kafka::acl;
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
 use super::player::Player;
+use crate::sim::client::{Admin, Connection};
 use crate::sim::fault::Down;
 use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::tests::operator::until;
+use crate::sim::topics::Topic;
 use crate::sqs::SqsClient;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -233,20 +239,48 @@ fn retention_keeps_the_jobs_of_a_queue_whose_topic_for_workers_is_missing() {
 }
 
 #[test]
-fn the_commit_of_a_lost_job_does_not_finish_a_prefetched_one() {
-    with_queue_of(Origin::Share, 3, &[Feature::OneReplica], async |mut player| {
+fn a_late_commit_for_a_lost_or_deleted_queue_finishes_no_prefetched_job() {
+    for is_lost in [true, false] {
+        with_queue_of(Origin::Share, 3, &[Feature::OneReplica], async |mut player| {
+            let at = player.at(0);
+            at.send(Via::Kafka, 1).await.unwrap();
+            at.work_on_lane().await.unwrap().unwrap();
+            at.send(Via::Kafka, 1).await.unwrap();
+            let old = at.fetch_from_lane(1).await.unwrap().unwrap();
+            if is_lost {
+                player.lose_first_partition(&at.client.topic(at.name()).await.unwrap()).await.unwrap();
+                at.purge(Via::Cli).await.unwrap();
+            } else {
+                at.delete().await.unwrap();
+                at.create().await.unwrap();
+            }
+            at.send(Via::Kafka, 2).await.unwrap();
+            assert_eq!(at.fetch_from_lane(old.offset + 1).await.unwrap().unwrap().number, 2);
+            at.commit(&old).await.unwrap();
+            assert_eq!(at.work_on_lane().await.unwrap(), Some(2));
+            assert_eq!(at.receive(Via::Cli, 60, Verdict::Accept).await.unwrap(), None);
+        });
+    }
+}
+
+#[test]
+fn a_partition_that_is_recreated_on_its_former_broker_keeps_its_records() {
+    with_queue_of(Origin::Amqp, 3, &[Feature::OneReplica], async |mut player| {
         let at = player.at(0);
+        let topic = async || at.client.topic(&at.topic()).await.unwrap();
+        let home = topic().await.partitions[0].replicas[0];
+        let node = player.context.fleet.nodes()[home.0 as usize - 1].clone();
         at.send(Via::Kafka, 1).await.unwrap();
-        let old = at.fetch_from_lane(0).await.unwrap().unwrap();
-        player.lose_first_partition(&at.client.topic(at.name()).await.unwrap()).await.unwrap();
-        at.purge(Via::Cli).await.unwrap();
+        let (place, other) = (Topic::new(&at.topic(), topic().await.id, (1, 1), 0).place(0), BrokerId(home.0 % 3 + 1));
+        Admin::new(&player.context, "admin").reassign(&place, Some(vec![other.0])).await;
+        until("moved", async || topic().await.partitions[0].replicas == [other]).await;
+        player.lose_first_partition(&topic().await).await.unwrap();
+        assert_eq!(topic().await.partitions[0].replicas, [home]);
         at.send(Via::Kafka, 2).await.unwrap();
-        assert_eq!(at.fetch_from_lane(0).await.unwrap().unwrap().number, 2);
-        at.commit(&old).await.unwrap();
-        let again = at.fetch_from_lane(1).await.unwrap().unwrap();
-        assert_eq!(again.number, 2);
-        at.commit(&again).await.unwrap();
-        assert_eq!(at.receive(Via::Cli, 60, Verdict::Accept).await.unwrap(), None, "a commit of the new epoch counts");
+        sleep(90 * SECOND).await; // beyond `file.delete.delay.ms`
+        node.down(Down::Stop).await;
+        assert!(start_all(&player.context, std::slice::from_ref(&node), "again").await);
+        assert_eq!(at.receive(Via::Cli, 20, Verdict::Accept).await.unwrap(), Some(2));
     });
 }
 
@@ -268,12 +302,29 @@ fn redis_takes_no_jobs_from_the_own_topic_of_a_queue() {
 }
 
 #[test]
-fn a_denial_of_a_queue_keeps_producers_but_not_viewers_from_its_own_topic() {
-    with_queue_of(Origin::Share, 1, &[], async |player| {
-        let at = player.at(0);
-        at.send(Via::Kafka, 1).await.unwrap();
-        at.client.add_acls(&[acl(at.name(), Permission::Deny)]).await.unwrap();
-        at.send(Via::Kafka, 2).await.unwrap_err();
-        at.read_topic().await.unwrap();
-    });
+fn a_denial_of_a_queue_covers_its_group_and_changes_of_its_own_topic() {
+    for name in ["jobs", "/%2F/jobs"] {
+        with_queue_of(Origin::Share, 1, &[], async |player| {
+            let at = player.at(0);
+            at.send(Via::Kafka, 1).await.unwrap();
+            let replace = AlterConfigsResource::default().with_resource_type(2).with_resource_name(at.topic().into());
+            let mut connection =
+                Connection::open(&player.context, &player.context.fleet.addresses()[0], "admin").unwrap();
+            let replaced = connection.call(2, &AlterConfigsRequest::default().with_resources(vec![replace])).await;
+            assert_eq!(replaced.unwrap().responses[0].error_code, 0, "the topic stays the queue's own");
+            at.client.add_acls(&[acl(name, Permission::Deny)]).await.unwrap();
+            for via in [Via::Kafka, Via::Amqp, Via::Http, Via::Cli] {
+                assert!(at.send(via, 2).await.is_err(), "{name} {via:?}");
+            }
+            for via in [Via::Kafka, Via::ShareGroup, Via::Amqp, Via::Http, Via::Cli] {
+                assert!(at.receive(via, 0, Verdict::Accept).await.is_err(), "{name} {via:?}");
+            }
+            at.purge(Via::Cli).await.unwrap_err();
+            at.redis(&["LPUSH", &at.topic(), "2"]).await.unwrap_err();
+            at.delete_records().await.unwrap_err();
+            at.set_on_topic(&[("queue.owner", "")]).await.unwrap_err();
+            at.client.delete_topic(&at.topic()).await.unwrap_err();
+            at.read_topic().await.expect("a viewer may read the topic");
+        });
+    }
 }
