@@ -1,5 +1,5 @@
-//! Counts what one request costs the broker: memory allocations, system calls, and sleeps of its threads; and the
-//! syncs of a transaction. The budgets stand in `docs/contributing.md`. Counts hardly depend on what else the machine
+//! Counts what one request costs the broker: memory allocations, system calls, and sleeps of its threads; its
+//! broker-wide locks; and the syncs of a transaction. The budgets stand in `docs/contributing.md`. Counts hardly depend on what else the machine
 //! does, so they show a change that a stopwatch would not.
 #![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
@@ -17,6 +17,7 @@ mod measured;
 mod allocations;
 mod budget;
 mod calls;
+mod locks;
 mod requests;
 mod transactions;
 

@@ -178,3 +178,12 @@ fn the_command_line_continues_without_a_broker_that_froze() {
     reader.wait_for_lines("after", RECORDS, LIMIT).unwrap();
     groups.finish(LIMIT).unwrap().success().unwrap();
 }
+
+#[test]
+fn brokers_with_different_numbers_of_replication_threads_lose_nothing_when_they_are_killed() {
+    let _alone = alone();
+    let launches = launches().into_iter().zip([16, 4, 2]).map(|(launch, cores)| launch.set("cpu.cores", cores));
+    let cluster = Cluster::start_as(&launches.collect::<Vec<_>>()).unwrap();
+    let kill = |cluster: &mut Cluster, id| cluster.broker(id).kill();
+    each_in_turn(Library::Librdkafka, 1, cluster, kill, |cluster, id| cluster.broker(id).restart());
+}

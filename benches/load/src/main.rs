@@ -12,6 +12,7 @@
 //! | `exchange`, `requests` | a connection, and the bytes of requests and responses |
 //! | `rows`, `meter`, `figures`, `table` | the measurements, their results, and the printed table |
 //! | `sustained` | throughput over many checkpoints, with up to 10,000 busy partitions |
+//! | `threads` | the thread that would limit a broker on a large machine |
 //! | `stolen` | the time that other machines took |
 //! | `scale` | many partitions, connections, groups and brokers |
 //! | `http` | the HTTP port |
@@ -43,6 +44,7 @@ mod sqs;
 mod stolen;
 mod sustained;
 mod table;
+mod threads;
 
 use std::error::Error;
 use std::time::Duration;
@@ -91,6 +93,8 @@ struct Arguments {
 enum Command {
     /// Measures the throughput that a broker sustains, with few and with thousands of busy partitions
     Sustained(sustained::Sustained),
+    /// Measures how many cores a broker could keep busy: its CPU time divided by that of its busiest thread
+    Threads(threads::Threads),
     /// Measures how much one node holds: partitions, connections, members of groups
     Scale(Scale),
     /// Measures a large cluster on loopback: idle brokers, new topics, failover, and adding and draining a broker
@@ -120,6 +124,7 @@ fn main() -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     match &arguments.command {
         Some(Command::Sustained(sustained)) => return sustained.measure(&runtime),
+        Some(Command::Threads(threads)) => return threads.measure(&runtime),
         Some(Command::Scale(scale)) => return scale.measure(&runtime),
         Some(Command::ClusterScale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),

@@ -22,7 +22,7 @@
 //! | `process` | several simulated processes in one thread |
 //! | `cadence`, `lateness` | common times for a broker's periodic work; the delay of its timers on a busy machine |
 //! | `mailbox` | requests to a task that may end at any time |
-//! | `lock` | locks that can't fail |
+//! | `lock` | locks that can't fail, and a record of their uses for tests |
 //! | `histogram` | histograms of durations, for metrics |
 
 mod cadence;
@@ -49,7 +49,7 @@ pub use histogram::{BUCKETS, Histogram, Times, bucket_limit};
 pub use host_port::{DEFAULT_PORT, HostPort, InvalidAddress};
 pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
-pub use lock::{Mutex, RwLock};
+pub use lock::{LockUse, Mutex, RwLock, record_locks};
 pub use mailbox::ask;
 pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};

@@ -67,6 +67,7 @@ pub use host::env::Env;
 pub use host::log_limit::LogLimit;
 pub use host::memory::Memory;
 pub use host::process::{Process, machine_idle_seconds};
+pub use host::read_mostly::ReadMostly;
 pub use host::sockets::bind_sockets;
 pub use host::stable_clock::StableClock;
 pub use host::striped::Striped;

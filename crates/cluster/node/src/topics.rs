@@ -1,14 +1,14 @@
 //! The settings of each topic, combined with the broker's defaults. They are computed once for each change.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::{BrokerConfig, TopicConfig};
 use controller::TopicImage;
 use log::LogSettings;
-use model::{RwLock, TopicId};
+use model::TopicId;
 use shard::entry::PartitionSettings;
 
+use crate::host::read_mostly::ReadMostly;
 use crate::live_config::LiveConfig;
 
 /// The settings of a topic, as typed values.
@@ -23,7 +23,7 @@ pub struct TopicSettings {
 /// settings, which supply the defaults, change.
 pub struct Topics {
     broker: Arc<LiveConfig>,
-    cache: RwLock<BTreeMap<TopicId, CachedSettings>>,
+    cache: ReadMostly<TopicId, CachedSettings>,
 }
 
 /// The topic and the broker's settings from which an entry was computed, and the result.
@@ -31,27 +31,26 @@ type CachedSettings = (Arc<TopicImage>, Arc<BrokerConfig>, Arc<TopicSettings>);
 
 impl Topics {
     pub(crate) fn new(broker: Arc<LiveConfig>) -> Self {
-        Topics { broker, cache: RwLock::default() }
+        Topics { broker, cache: ReadMostly::default() }
     }
 
     /// Returns the settings of a topic from the cluster image.
     pub fn settings(&self, topic: &Arc<TopicImage>) -> Arc<TopicSettings> {
         let broker = self.broker.load();
-        if let Some((of, by, settings)) = self.cache.read().get(&topic.id)
+        if let Some((of, by, settings)) = self.cache.load().get(&topic.id)
             && Arc::ptr_eq(of, topic)
             && Arc::ptr_eq(by, &broker)
         {
             return settings.clone();
         }
         let settings = Arc::new(compute_settings(topic, &broker));
-        let mut cache = self.cache.write();
-        cache.insert(topic.id, (topic.clone(), broker, settings.clone()));
+        self.cache.change(|cache| cache.insert(topic.id, (topic.clone(), broker, settings.clone())));
         settings
     }
 
     /// Removes the topics that no longer exist.
     pub fn retain(&self, exists: impl Fn(TopicId) -> bool) {
-        self.cache.write().retain(|id, _| exists(*id));
+        self.cache.remove_if(|id, _| !exists(*id));
     }
 }
 

@@ -48,7 +48,7 @@ fn a_knock_and_its_challenge() {
 #[test]
 fn an_introduction() {
     let introduction =
-        |purpose, to| Introduction { purpose, to, windows: WINDOWS, identity: identity(), route: vec![] };
+        |purpose, to| Introduction { purpose, to, windows: WINDOWS, identity: identity(), route: vec![], channels: 0 };
     let pair = introduction(Purpose::Pair, Some(BrokerId(5)));
     assert_eq!(hex(&pair.encode(1)), format!("01050000000000200000000002{IDENTITY}"));
     let ask = introduction(Purpose::Ask, None);
@@ -61,16 +61,22 @@ fn an_introduction() {
     assert_eq!(hex(&relay.encode(2)), format!("03050000000000200000000002{IDENTITY}0107000000"));
     assert_eq!(Introduction::decode(&relay.encode(2), 2), Some(relay.clone()));
     assert_eq!(Introduction::decode(&relay.encode(1), 1), None, "a relay needs the next broker");
+    let channel = Introduction { channels: 7, ..introduction(Purpose::Channel(3), Some(BrokerId(5))) };
+    assert_eq!(hex(&channel.encode(2)), format!("0403050000000000200000000002{IDENTITY}0007"));
+    assert_eq!(Introduction::decode(&channel.encode(2), 2), Some(channel));
 }
 
 #[test]
 fn an_answer() {
-    let welcome = HandshakeResponse::Welcome { windows: WINDOWS, identity: identity() };
+    let welcome = HandshakeResponse::Welcome { windows: WINDOWS, identity: identity(), channels: 0 };
     assert_eq!(hex(&welcome.encode()), format!("000000200000000002{IDENTITY}"));
+    let with_channels = HandshakeResponse::Welcome { windows: WINDOWS, identity: identity(), channels: 7 };
+    assert_eq!(hex(&with_channels.encode()), format!("000000200000000002{IDENTITY}07"));
     let rejection = |reason, words: &str| HandshakeResponse::Rejection(Rejection { reason, words: words.to_owned() });
     assert_eq!(hex(&rejection(Reason::Misplaced, "no").encode()), "016e6f");
     for answer in [
         welcome,
+        with_channels,
         rejection(Reason::Misplaced, "no"),
         rejection(Reason::Myself, ""),
         rejection(Reason::Duplicate, "ü"),

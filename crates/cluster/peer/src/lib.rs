@@ -1,4 +1,4 @@
-//! One authenticated connection between each pair of brokers. It carries calls in both directions, with small urgent
+//! One authenticated main connection between each pair of brokers. It carries calls in both directions, with small urgent
 //! calls ahead of bulk, and gossip, such as the leaders of shards. It also tells which brokers are
 //! connected, and which processes are dead. If two brokers can't reach each other, others relay their connection.
 //!

@@ -32,6 +32,8 @@ pub(crate) struct Link {
     pub(crate) dialled_by_lower: bool,
     /// The brokers that relay the connection, the nearest first. Empty for a direct connection.
     pub(crate) route: Vec<BrokerId>,
+    /// The number of channels that the other end has threads for.
+    pub(crate) channels: u8,
     options: Arc<Options>,
     state: Mutex<State>,
 }
@@ -132,7 +134,7 @@ pub(crate) const URGENT_SHARE: usize = 16;
 impl Link {
     pub(crate) fn new(
         serial: u64,
-        Introduction { purpose, windows, identity, route, .. }: Introduction,
+        Introduction { purpose, windows, identity, route, channels, .. }: Introduction,
         dialled_by_lower: bool,
         options: Arc<Options>,
     ) -> Arc<Self> {
@@ -151,7 +153,7 @@ impl Link {
             identity: Arc::new(identity),
         };
         let broker = state.identity.broker;
-        Arc::new(Link { serial, broker, purpose, dialled_by_lower, route, options, state: Mutex::new(state) })
+        Arc::new(Link { serial, broker, purpose, dialled_by_lower, route, channels, options, state: Mutex::new(state) })
     }
 
     /// Queues a call. Returns its number, and the receiver of its reply.

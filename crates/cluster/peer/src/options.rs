@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use model::{Cadence, TimerDelay};
+use tokio::runtime::Handle;
 
 /// The limits of connections between brokers.
 #[derive(Clone, Debug)]
@@ -27,6 +28,8 @@ pub struct Options {
     /// if the brokers reach each other directly. A proxy or firewall that refuses connections on a broker's behalf
     /// would make a live broker look dead.
     pub rejection_means_gone: bool,
+    /// The runtimes of the [channels](crate::Peers::call_on) from 1 on. There may be up to 255.
+    pub channel_threads: Vec<Handle>,
 }
 
 impl Default for Options {
@@ -39,6 +42,7 @@ impl Default for Options {
             max_handshakes: 64,
             max_asking: 64,
             rejection_means_gone: true,
+            channel_threads: Vec::new(),
         }
     }
 }

@@ -1,10 +1,14 @@
-//! Opens TCP connections between brokers.
+//! The TCP connections between brokers.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 
 use model::{BoxFuture, Dialer, HostPort, Stream};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
+use tokio::runtime::{self, Handle};
 
 /// The most that the kernel may hold for a connection without having sent it. An urgent frame can't overtake these bytes. By
 /// default the kernel takes megabytes, and on a slow link the leaders would lose their leases behind them.
@@ -33,6 +37,62 @@ impl Dialer for TcpDialer {
             }
             Err(failed)
         })
+    }
+}
+
+/// A socket that registers with the runtime that uses it. Only the handshake, which may be inside of TLS, tells on which thread
+/// an accepted connection belongs. The accepting thread would otherwise wake that one for each packet.
+pub(crate) struct Movable {
+    /// `None` after a move has failed.
+    stream: Option<TcpStream>,
+    runtime: runtime::Id,
+}
+
+impl Movable {
+    pub(crate) fn new(stream: TcpStream) -> Self {
+        Movable { stream: Some(stream), runtime: Handle::current().id() }
+    }
+
+    fn registered(&mut self) -> io::Result<Pin<&mut TcpStream>> {
+        let current = Handle::current().id();
+        if std::mem::replace(&mut self.runtime, current) != current
+            && let Some(stream) = self.stream.take()
+        {
+            self.stream = Some(TcpStream::from_std(stream.into_std()?)?);
+        }
+        self.stream.as_mut().map(Pin::new).ok_or_else(|| io::ErrorKind::NotConnected.into())
+    }
+}
+
+impl AsyncRead for Movable {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.registered()?.poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Movable {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        self.registered()?.poll_write(cx, buf)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.registered()?.poll_write_vectored(cx, parts)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(())) // a socket has no buffer in this process
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.registered()?.poll_shutdown(cx)
     }
 }
 

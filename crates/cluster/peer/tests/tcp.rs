@@ -7,7 +7,11 @@ use bytes::Bytes;
 use model::{BrokerId, HostPort, SystemRandom};
 use peer::{BoxFuture, CallError, Identity, Message, Options, PeerState, Peers, Secret, Service, TcpDialer, Urgency};
 use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Handle};
 use uuid::Uuid;
+
+/// The kind of a call that is answered with the id of the runtime that serves it.
+const THREAD: u8 = 9;
 
 #[derive(Default)]
 struct Echo {
@@ -15,7 +19,8 @@ struct Echo {
 }
 
 impl Service for Echo {
-    fn serve(&self, _: &Identity, _: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
+    fn serve(&self, _: &Identity, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
+        let body = if kind == THREAD { Handle::current().id().to_string().into() } else { body };
         Box::pin(async move { Ok(body.into()) })
     }
 
@@ -30,13 +35,17 @@ impl Service for Echo {
 }
 
 async fn broker(id: i32) -> (Peers, Arc<Echo>) {
+    broker_with(id, Options::default()).await
+}
+
+async fn broker_with(id: i32, options: Options) -> (Peers, Arc<Echo>) {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = HostPort { host: "localhost".to_owned(), port: socket.local_addr().unwrap().port() };
     let me = Identity::new(BrokerId(id), Uuid::from_u128(id as u128), address, None, &SystemRandom);
     let secret: Secret = "known to all brokers".parse().unwrap();
     let service = Arc::new(Echo::default());
     let random = Arc::new(SystemRandom);
-    let peers = Peers::new(me, secret, Options::default(), Arc::new(TcpDialer), service.clone(), random);
+    let peers = Peers::new(me, secret, options, Arc::new(TcpDialer), service.clone(), random);
     peers.listen(socket);
     (peers, service)
 }
@@ -87,4 +96,24 @@ async fn bulk_goes_both_ways_while_small_calls_and_heartbeats_go_through() {
     let asked = first.ask(&address, 1, Message::default()).await;
     assert!(matches!(&asked, Err(CallError::Unreachable(reason)) if reason.contains("refused")), "{asked:?}");
     first.shutdown().await;
+}
+
+/// The runtime that has accepted the channel stands still at the end, so it can't report the socket's events.
+#[test]
+fn a_channel_moves_to_its_own_thread() {
+    let main = Builder::new_current_thread().enable_all().build().unwrap();
+    let other = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let options = Options { channel_threads: vec![other.handle().clone()], ..Options::default() };
+    let thread_of = async |peers: &Peers, key| {
+        peers.call_on(key, BrokerId(2), THREAD, Urgency::Urgent, Message::default()).await.unwrap()
+    };
+    let first = main.block_on(async {
+        let ((first, _), (second, _)) = (broker_with(1, options.clone()).await, broker_with(2, options).await);
+        first.set_addresses([(BrokerId(2), second.me().address.clone())].into());
+        see(&first, 2, PeerState::is_up).await;
+        while thread_of(&first, 1).await != other.handle().id().to_string() {}
+        assert_eq!(thread_of(&first, 2).await, main.handle().id().to_string());
+        first
+    });
+    assert_eq!(other.block_on(thread_of(&first, 3)), other.handle().id().to_string());
 }

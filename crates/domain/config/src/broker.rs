@@ -137,6 +137,7 @@ broker_values! {
     max_connections_per_ip: i32 = "max.connections.per.ip",
     max_incremental_fetch_session_cache_slots: i32 = "max.incremental.fetch.session.cache.slots",
     max_request_partition_size_limit: i32 = "max.request.partition.size.limit",
+    cpu_cores: usize = "cpu.cores",
     memory_limit_bytes: i64 = "memory.limit.bytes",
     metrics_partitions_enable: bool = "metrics.partitions.enable",
     num_partitions: i32 = "num.partitions",
@@ -406,7 +407,7 @@ impl BrokerConfig {
         if self.text("durability") == "relaxed" { Durability::Relaxed } else { Durability::Fsync }
     }
 
-    /// `shards.per.broker`. If it is unset, the caller takes the number of cores, at most 4.
+    /// `shards.per.broker`. If it is unset, the number follows the cores.
     pub fn shards_per_broker(&self) -> Option<usize> {
         self.value("shards.per.broker").and_then(|value| value.parse().ok())
     }

@@ -32,6 +32,7 @@ const OF_ONE_BROKER: &[&str] = &[
     "listener.security.protocol.map",
     "listeners",
     "log.cleaner.backoff.ms",
+    "cpu.cores",
     "log.cleaner.dedupe.buffer.size",
     "log.cleaner.io.buffer.load.factor",
     "log.cleaner.io.max.bytes.per.second",

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{ErrorCode, Mutex, Random};
+use node::ReadMostly;
 use partitions::{Key, PartitionRead, Read};
 
 /// A session that was not used for this long may be replaced by a new one
@@ -22,7 +23,7 @@ pub(crate) struct Sessions {
     /// The limit for sessions (`max.incremental.fetch.session.cache.slots`). A client without a session sends all its
     /// partitions each time.
     max_sessions: usize,
-    sessions: Mutex<BTreeMap<i32, Session>>,
+    sessions: ReadMostly<i32, Arc<Mutex<Session>>>,
 }
 
 struct Session {
@@ -56,7 +57,7 @@ pub(crate) struct Planned {
 
 impl Sessions {
     pub(crate) fn new(random: Arc<dyn Random>, max_sessions: i32) -> Self {
-        Sessions { random, max_sessions: usize::try_from(max_sessions).unwrap_or(0), sessions: Mutex::default() }
+        Sessions { random, max_sessions: usize::try_from(max_sessions).unwrap_or(0), sessions: ReadMostly::default() }
     }
 
     /// Returns the partitions to read for a request, and updates its session.
@@ -69,16 +70,16 @@ impl Sessions {
         requested: Vec<PartitionRead>,
         forgotten: &[Key],
     ) -> Result<Planned, ErrorCode> {
-        let mut sessions = self.sessions.lock();
         if epoch == FINAL_EPOCH || epoch == INITIAL_EPOCH {
-            sessions.remove(&id);
+            self.remove(id);
             let session_id = match epoch {
-                INITIAL_EPOCH => self.create(&mut sessions, now_ms, by_id, &requested),
+                INITIAL_EPOCH => self.create(now_ms, by_id, &requested),
                 _ => 0,
             };
             return Ok(Planned { session_id, requested: requested.into(), incremental: false });
         }
-        let session = sessions.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.sessions.get(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = session.lock();
         if session.epoch != epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
@@ -92,10 +93,10 @@ impl Sessions {
     /// Returns, for each partition, whether to include it in the response. The session records the response as sent, so
     /// call this only for a response that will be sent.
     pub(crate) fn take_changed(&self, planned: &Planned, read: &[Read]) -> Vec<bool> {
-        let mut sessions = self.sessions.lock();
-        let Some(session) = sessions.get_mut(&planned.session_id) else {
+        let Some(session) = self.sessions.get(&planned.session_id) else {
             return vec![true; read.len()];
         };
+        let mut session = session.lock();
         let belongs = planned.requested.iter().zip(read).map(|(requested, read)| {
             let has_changed = session.update_sent(&requested.key, read); // called for all partitions, also in a full response
             has_changed || !planned.incremental
@@ -109,36 +110,37 @@ impl Sessions {
         if planned.incremental {
             return planned.session_id;
         }
-        self.sessions.lock().remove(&planned.session_id);
+        self.remove(planned.session_id);
         0
     }
 
-    fn create(
-        &self,
-        sessions: &mut BTreeMap<i32, Session>,
-        now_ms: i64,
-        by_id: bool,
-        requested: &[PartitionRead],
-    ) -> i32 {
-        if sessions.len() >= self.max_sessions {
-            let oldest = sessions.iter().min_by_key(|(_, session)| session.used_ms);
-            match oldest.map(|(id, session)| (*id, session.used_ms)) {
-                Some((id, used_ms)) if now_ms - used_ms >= EVICTION_MS => sessions.remove(&id),
-                _ => return 0,
-            };
+    fn remove(&self, id: i32) {
+        if id != 0 {
+            self.sessions.change(|sessions| sessions.remove(&id));
         }
-        let id = loop {
-            let bytes = self.random.bytes();
-            let id = i32::from_be_bytes([bytes[0] & 0x7f, bytes[1], bytes[2], bytes[3]]);
-            if id != 0 && !sessions.contains_key(&id) {
-                break id;
+    }
+
+    /// Returns the id of a new session, or 0 if there is no room for it.
+    fn create(&self, now_ms: i64, by_id: bool, requested: &[PartitionRead]) -> i32 {
+        self.sessions.change(|sessions| {
+            if sessions.len() >= self.max_sessions {
+                match sessions.iter().map(|(id, session)| (session.lock().used_ms, *id)).min() {
+                    Some((used_ms, id)) if now_ms - used_ms >= EVICTION_MS => sessions.remove(&id),
+                    _ => return 0,
+                };
             }
-        };
-        let partitions =
-            requested.iter().map(|requested| (requested.key.clone(), Remembered::new(requested.clone()))).collect();
-        let session = Session { epoch: INITIAL_EPOCH + 1, used_ms: now_ms, by_id, partitions, last_served: None };
-        sessions.insert(id, session);
-        id
+            let id = loop {
+                let bytes = self.random.bytes();
+                let id = i32::from_be_bytes([bytes[0] & 0x7f, bytes[1], bytes[2], bytes[3]]);
+                if id != 0 && !sessions.contains_key(&id) {
+                    break id;
+                }
+            };
+            let partitions = requested.iter().map(|it| (it.key.clone(), Remembered::new(it.clone()))).collect();
+            let session = Session { epoch: INITIAL_EPOCH + 1, used_ms: now_ms, by_id, partitions, last_served: None };
+            sessions.insert(id, Arc::new(Mutex::new(session)));
+            id
+        })
     }
 }
 

@@ -45,7 +45,7 @@ impl Health {
         found.extend(self.missing_token_keys());
         found.extend(self.maintenance.problems_of_files());
         found.extend(self.disabled_compaction());
-        found.extend(self.partitions.failed_reads.problem(self));
+        found.extend(self.partitions.failed_reads.problem(self).or_else(|| self.unreadable_segments()));
         found.extend(self.maintenance.corruption());
         found.extend(self.maintenance.problems_of_bucket());
         found.extend(self.problems_of_mirrors());

@@ -25,7 +25,7 @@ impl Maintenance {
     pub fn start(self: &Arc<Self>, spawn: &dyn Fn(&'static str, BoxFuture<'static, ()>)) {
         spawn("reconciliation of shards", reconcile::run(self.clone()).boxed());
         spawn("checkpoints", checkpoints::run(self.clone()).boxed());
-        self.env.executor.worker("segments", write_behind::run(self.clone()).boxed());
+        write_behind::start(self);
         spawn("disk space check", disk_space::run(self.clone()).boxed());
         spawn("retention", retention::run(self.clone()).boxed());
         spawn("history of queues", queue_history::run(self.clone()).boxed());

@@ -3,20 +3,27 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt;
 use tokio::sync::Notify;
 
 use crate::service::Maintenance;
 
-/// Writes buffers until the broker stops. This blocks, so it needs its own thread.
-pub(crate) async fn run(service: Arc<Maintenance>) {
-    let (work, buffers) = (Arc::new(Notify::new()), service.files.write_behind());
+/// Starts the threads that write buffers until the broker stops.
+pub(crate) fn start(service: &Arc<Maintenance>) {
+    let work = Arc::new(Notify::new());
     let wake = work.clone();
-    buffers.enable(move || wake.notify_one());
+    service.files.write_behind().enable(move || wake.notify_one());
+    for number in 0..service.memory.stage_threads {
+        service.env.executor.worker(&format!("segments-{number}"), run(service.clone(), work.clone()).boxed());
+    }
+}
+
+async fn run(service: Arc<Maintenance>, work: Arc<Notify>) {
     loop {
         tokio::select! {
             biased;
             () = service.stop.requested() => return,
-            () = work.notified() => while buffers.write_next() {},
+            () = work.notified() => while service.files.write_behind().write_next() {},
         }
     }
 }

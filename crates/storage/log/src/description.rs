@@ -78,7 +78,7 @@ impl LogDescription {
     /// Returns the files of the segments that are not in the bucket. `dir` is the log's directory.
     pub fn files(&self, dir: &Path) -> Vec<DescribedFile> {
         let Some((active, closed)) = self.segments.split_last() else { return Vec::new() };
-        let mut active = active.clone();
+        let mut active = *active;
         active.exclude(&self.index_tail);
         let files = closed.iter().chain([&active]).filter(|segment| segment.object.is_none()).flat_map(|segment| {
             Kind::ALL.map(|kind| DescribedFile {

@@ -75,6 +75,8 @@ pub(crate) struct Scenario {
     pub(crate) dead_letters: NewTopic,
     /// True if permissions are granted and revoked.
     pub(crate) rights: bool,
+    /// The `cpu.cores` of each broker. With more than three, a broker has several replication threads and connections.
+    pub(crate) cores: Vec<usize>,
     /// `None` without a bucket.
     pub(crate) backup_trial: Option<BackupTrial>,
 }
@@ -114,6 +116,7 @@ impl Scenario {
             sharers: 0,
             dead_letters: dead_letters(1),
             rights: false,
+            cores: vec![2; brokers as usize],
             backup_trial: None,
             topics,
         };
@@ -152,6 +155,9 @@ impl Scenario {
         if rng.one_in(4) {
             scenario.rights = true;
             scenario.settings.extend(AUTHORIZER_SETTINGS.map(str::to_owned));
+        }
+        if rng.one_in(3) {
+            scenario.cores.fill_with(|| *rng.pick(&[2, 4, 8, 8]));
         }
         scenario
     }
@@ -217,12 +223,14 @@ impl Scenario {
 
     /// Returns the configurations of all brokers.
     pub(crate) fn configs(&self) -> Vec<BrokerConfig> {
-        (1..=self.brokers).map(|id| config(id, (self.brokers, self.founders()), self.settings.clone())).collect()
+        let settings = |cores| [&self.settings[..], &[format!("cpu.cores={cores}")]].concat();
+        (1..).zip(&self.cores).map(|(id, cores)| config(id, (self.brokers, self.founders()), settings(cores))).collect()
     }
 }
 
 /// Returns the configuration of one of `brokers`, of which the first ones found the cluster. `set` has further settings.
 pub(super) fn config(id: i32, (brokers, founders): (i32, usize), mut set: Vec<String>) -> BrokerConfig {
+    set.insert(0, "cpu.cores=2".to_owned()); // a seed must give the same run on any machine
     set.push(format!("node.id={id}"));
     set.push(format!("listeners=PLAINTEXT://{}", fleet::address(id)));
     if brokers > 1 {

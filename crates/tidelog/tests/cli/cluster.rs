@@ -265,3 +265,18 @@ fn empty_shards_are_removed_from_all_brokers_and_from_an_offline_one_when_it_ret
     write(at, "orders", "4\n");
     assert_eq!(run(at, &["consume", "orders", "--from-beginning", "-n", "1"]), "4\n");
 }
+
+#[test]
+fn a_data_directory_gets_more_shards_on_a_larger_machine() {
+    let launch = |cores: usize| Broker::launch().binary(Path::new(TIDELOG)).set("cpu.cores", cores);
+    let shards = |status: &Value| status["shards"].as_array().map_or(0, Vec::len);
+    let mut broker = launch(2).start().unwrap();
+    write(&broker.address(), "old", "1\n2\n");
+    assert_eq!(shards(&json(&broker.address(), &["cluster", "status"])), 2);
+    broker.stop().unwrap();
+    broker.restart_as(&launch(16)).unwrap();
+    let at = &broker.address();
+    run(at, &["topic", "create", "new"]);
+    assert_eq!(shards(&json(at, &["cluster", "status"])), 8);
+    assert_eq!(run(at, &["consume", "old", "--from-beginning", "--no-follow"]), "1\n2\n");
+}

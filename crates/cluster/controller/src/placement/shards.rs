@@ -10,18 +10,9 @@ use super::layout::{Layout, check_assigned};
 use crate::command::ShardRequest;
 use crate::image::{BrokerImage, ClusterImage, ShardImage};
 
-/// The maximum number of shards that a broker leads for each replication factor by default. More shards cost heartbeats
-/// and timers, and four are enough to keep a handful of cores busy.
-const MAX_DEFAULT_SHARDS_PER_BROKER: u32 = 4;
-
 /// The limit on shards of one replication factor, as a multiple of the number that the brokers should lead. At the
 /// limit, no shards are created for [`Layout::Spread`], however often brokers join, leave and are replaced.
 const MAX_SHARDS_FACTOR: usize = 2;
-
-/// Returns the default of `shards.per.broker`: one shard for each core, at most four.
-pub fn default_shards_per_broker(cores: usize) -> u32 {
-    u32::try_from(cores).unwrap_or(u32::MAX).clamp(1, MAX_DEFAULT_SHARDS_PER_BROKER)
-}
 
 /// Returns the shards that must be created before these layouts can be placed.
 ///

@@ -393,8 +393,3 @@ proptest! {
         }
     }
 }
-
-#[test]
-fn a_broker_leads_as_many_shards_as_it_has_cores_up_to_four() {
-    assert_eq!([0, 1, 2, 4, 64].map(default_shards_per_broker), [1, 1, 2, 4, 4]);
-}

@@ -55,8 +55,8 @@ pub struct Links {
     voter: MemberId,
     /// Identifies this process. It is different after each start.
     pub(crate) incarnation: u64,
-    /// The thread of the connections and of the Raft groups' replication. A standalone broker has none.
-    pub(crate) replication_thread: Option<Handle>,
+    /// The threads of the connections and of the Raft groups' replication. A standalone broker has none.
+    pub(crate) replication_threads: Vec<Handle>,
     /// The times of this broker's periodic work.
     pub(crate) cadence: Cadence,
     /// How late this process's timers fire, measured at its heartbeats. It grows when the CPU is overloaded.
@@ -102,12 +102,12 @@ struct LocalMember {
 }
 
 impl Links {
-    pub(crate) fn new(me: &Identity, clock: &dyn Clock, replication_thread: Option<Handle>) -> Arc<Links> {
+    pub(crate) fn new(me: &Identity, clock: &dyn Clock, replication_threads: Vec<Handle>) -> Arc<Links> {
         Arc::new(Links {
             me: me.broker,
             voter: MemberId::new(me.broker, me.directory),
             incarnation: me.incarnation,
-            replication_thread,
+            replication_threads,
             cadence: Cadence::by(clock),
             lateness: Arc::default(),
             lag_ms: AtomicU64::new(DEFAULT_LAG_MS),
@@ -131,6 +131,12 @@ impl Links {
         })
     }
 
+    /// Returns the thread that replicates a group, and its number.
+    pub(super) fn thread_of(&self, group: RaftGroupId) -> Option<(usize, &Handle)> {
+        let number = (group.0 as usize).checked_rem(self.replication_threads.len())?;
+        Some((number, &self.replication_threads[number]))
+    }
+
     /// Returns the connections to other brokers, or `None` if the broker is standalone or has not set them up yet.
     pub fn peers(&self) -> Option<&Peers> {
         self.peers.get()
@@ -139,7 +145,7 @@ impl Links {
     /// Connects the links with the other brokers. Call this once, before other brokers can connect.
     pub(crate) fn set_peers(self: &Arc<Self>, peers: Peers) {
         self.peers.set(peers).ok();
-        let thread = self.replication_thread.clone().unwrap_or_else(Handle::current);
+        let thread = self.replication_threads.first().cloned().unwrap_or_else(Handle::current);
         model::spawn_in(&thread, refresh_regularly(Arc::downgrade(self)));
     }
 

@@ -1,7 +1,8 @@
 //! Takes the calls and the gossip that arrive on the connections with other brokers.
 //!
-//! The connections run on the replication thread, which must never block. Raft's messages are handled there. All other
-//! calls may touch the disk, compute for long or start tasks, so they run on the async runtime.
+//! The connections run on the replication threads, which must never block. Raft's messages are handled on their group's
+//! thread, where they normally arrive. All other calls may touch the disk, compute for long or start tasks, so they
+//! run on the async runtime.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -22,6 +23,9 @@ use crate::calls::links::Links;
 
 type Answer = BoxFuture<Result<Message, String>>;
 
+/// A calling broker, and the number of a replication thread, or `None` for the async runtime.
+type Queue = (BrokerId, Option<usize>);
+
 const STOPPED: &str = "this broker has stopped";
 const PANICKED: &str = "the call has failed because of a bug; see the log of the broker that was called";
 
@@ -30,8 +34,8 @@ pub(crate) struct PeerService {
     /// A weak reference, since the links own the connections and could otherwise never be dropped.
     links: Weak<Links>,
     runtime: Handle,
-    /// For each calling broker, the queue of the task that runs its calls. The windows of its connection bound it.
-    callers: Mutex<BTreeMap<BrokerId, mpsc::UnboundedSender<BoxFuture>>>,
+    /// The queues of the tasks that run calls. The windows of the callers' connections bound them.
+    callers: Mutex<BTreeMap<Queue, mpsc::UnboundedSender<BoxFuture>>>,
 }
 
 impl PeerService {
@@ -40,9 +44,13 @@ impl PeerService {
         PeerService { links: Arc::downgrade(links), runtime: Handle::current(), callers: Mutex::default() }
     }
 
-    /// Runs a call on the async runtime. It begins after the earlier calls of the same broker, and ends when the returned
-    /// future is dropped.
     fn on_runtime(&self, from: BrokerId, call: impl FnOnce() -> Answer + Send + 'static) -> Answer {
+        self.on_thread((from, None), &self.runtime, call)
+    }
+
+    /// Runs a call on another thread. It begins after the earlier calls of the same `queue`, and ends when the returned future
+    /// is dropped.
+    fn on_thread(&self, queue: Queue, thread: &Handle, call: impl FnOnce() -> Answer + Send + 'static) -> Answer {
         let (mut sender, answer) = oneshot::channel();
         let call = async move {
             // A panic must not end the task, which runs all calls of that broker.
@@ -55,10 +63,10 @@ impl PeerService {
         };
         let start = || {
             let (queue, calls) = mpsc::unbounded_channel();
-            model::spawn_in(&self.runtime, run_calls(calls));
+            model::spawn_in(thread, run_calls(calls));
             queue
         };
-        self.callers.lock().entry(from).or_insert_with(start).send(Box::pin(call)).ok(); // otherwise `sender` is dropped
+        self.callers.lock().entry(queue).or_insert_with(start).send(Box::pin(call)).ok(); // otherwise `sender` is dropped
         Box::pin(async { answer.await.unwrap_or_else(|_| Err(STOPPED.to_owned())) })
     }
 
@@ -71,7 +79,13 @@ impl PeerService {
             let reply = member.receive(to, request);
             Box::pin(async { Ok(Message::from(encode_reply(&reply.await.map_err(|err| err.to_string())?))) })
         };
-        Ok(if copies_files { self.on_runtime(from, receive) } else { receive() })
+        Ok(match links.thread_of(group) {
+            _ if copies_files => self.on_runtime(from, receive),
+            Some((number, thread)) if thread.id() != Handle::current().id() => {
+                self.on_thread((from, Some(number)), thread, receive)
+            }
+            _ => receive(),
+        })
     }
 }
 

@@ -41,8 +41,8 @@ impl Transport for PeerTransport {
         Box::pin(async move {
             let peers = peers.ok_or_else(|| unreachable("this broker is not in a cluster".to_owned()))?;
             let message = Message::new(head, parts);
-            let reply = peers.call(to.broker(), kinds::RAFT, urgency, message).with_timeout(REPLY_TIMEOUT).await;
-            let reply = reply.map_err(|err| unreachable(err.to_string()))?;
+            let call = peers.call_on(group.0 as usize, to.broker(), kinds::RAFT, urgency, message);
+            let reply = call.with_timeout(REPLY_TIMEOUT).await.map_err(|err| unreachable(err.to_string()))?;
             decode_reply(reply).ok_or_else(|| unreachable("it responded in the format of another version".to_owned()))
         })
     }
@@ -68,7 +68,7 @@ pub(crate) fn raft_config(
         transport: PeerTransport::over(links),
         incarnation: links.incarnation,
         followed: links.followed.of(group),
-        replication_thread: links.replication_thread.clone(),
+        replication_thread: links.thread_of(group).map(|(_, thread)| thread.clone()),
         cadence: links.cadence,
         lateness: links.lateness.clone(),
         ..raft::Config::single(group, me)

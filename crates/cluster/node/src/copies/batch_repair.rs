@@ -19,12 +19,13 @@ use model::{BrokerId, PartitionId, RaftGroupId};
 use peer::Message;
 use serde::{Deserialize, Serialize};
 use shard::{Partition, Shard};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::copies::repair_requests::RepairState;
 use crate::node::Node;
+use crate::problem::Problem;
 
 /// The time for which a segment is not scanned again for the same offset, if the scan has failed. It is also the maximum
 /// pause between two retries for fenced holes.
@@ -67,8 +68,15 @@ pub(crate) async fn run(node: Arc<Node>) {
 
 async fn repair_requested(node: &Arc<Node>) {
     let mut left_alone: BTreeMap<(PartitionId, i64), Instant> = BTreeMap::new();
+    let mut next_probe = Instant::now();
     loop {
-        node.repair_requests.added().await;
+        if node.repair_requests.unreadable.lock().is_empty() {
+            node.repair_requests.added().await;
+        } else if timeout_at(next_probe, node.repair_requests.added()).await.is_err() || next_probe <= Instant::now() {
+            let began = Instant::now();
+            probe_unreadable(node).await;
+            next_probe = Instant::now() + pause_after(began);
+        }
         left_alone.retain(|_, since| since.elapsed() < MAX_BACKOFF);
         for (id, offset) in node.repair_requests.take() {
             let Some(repair) = Repair::of(node, id) else { continue };
@@ -85,6 +93,20 @@ async fn repair_requested(node: &Arc<Node>) {
     }
 }
 
+/// Forgets the segments that can be scanned again, or are gone. The broker leads nothing meanwhile, so no consumer finds out.
+async fn probe_unreadable(node: &Arc<Node>) {
+    let unreadable = node.repair_requests.unreadable.lock().clone();
+    for (id, offset) in unreadable {
+        if let Some(repair) = Repair::of(node, id)
+            && repair.at_offset(offset, PartitionLog::fence_corruption).await.is_err()
+        {
+            continue;
+        }
+        node.repair_requests.unreadable.lock().remove(&id);
+        node.repair_requests.add(id, offset); // for the holes that the scan may have fenced
+    }
+}
+
 async fn retry_unrepaired(node: &Arc<Node>) {
     let mut pause = MIN_BACKOFF;
     loop {
@@ -97,11 +119,24 @@ async fn retry_unrepaired(node: &Arc<Node>) {
                 None => node.repair_requests.set_state(id, RepairState::Repaired(Instant::now())),
             }
         }
-        pause = (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF);
+        pause = pause_after(began);
     }
 }
 
+/// Returns the pause after an attempt that has begun at this time.
+fn pause_after(began: Instant) -> Duration {
+    (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF)
+}
+
 impl Node {
+    /// Returns a problem if a segment can't be read at all.
+    pub fn unreadable_segments(&self) -> Option<Problem> {
+        let id = *self.repair_requests.unreadable.lock().first_key_value()?.0;
+        let name = format!("{}-{}", self.image().topic_by_id(id.topic)?.name, id.index);
+        let hint = "its log names the file: make that readable again, or replace the disk";
+        Some(Problem::limited(format!("{name} can't be read on this broker, nor repaired"), hint))
+    }
+
     /// Repairs the segment that holds this offset. If the repair fails, the segment's corrupt ranges are no longer
     /// served, and their offsets are logged.
     pub async fn repair(self: &Arc<Self>, id: PartitionId, offset: i64) {
@@ -136,8 +171,9 @@ impl<'a> Repair<'a> {
         let Err(reason) = self.repair_segment(offset).await else { return true };
         let Partition { topic, id, log, .. } = &*self.partition;
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
-            tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
-            self.note_failure();
+            if self.node.repair_requests.unreadable.lock().insert(*id, offset).is_none() {
+                tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
+            }
             return false;
         }
         self.retry().await;
@@ -184,17 +220,7 @@ impl<'a> Repair<'a> {
             Ok(lost) => RepairState::Lost(lost),
             Err(reason) => RepairState::Failed(reason),
         };
-        if matches!(state, RepairState::Failed(_)) {
-            self.note_failure();
-        }
         self.node.repair_requests.set_state(self.partition.id, state);
-    }
-
-    /// Lets other replicas take over, if there are any.
-    fn note_failure(&self) {
-        if !self.others.is_empty() {
-            self.node.repair_requests.note_failure();
-        }
     }
 
     async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {

@@ -15,12 +15,12 @@ use model::{BrokerId, Mutex, PartitionId, RaftGroupId, TopicId};
 use peer::Message;
 use raft::{CatchUp, Fetching, MemberId};
 use shard::{CorruptAtSource, DiskSpace, PIECE_BYTES, Reading, Source};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::copies::batch_repair;
-use crate::copies::progress::Progress;
+use crate::copies::progress::{Cause, Progress};
 use crate::leadership::report::Report;
 use crate::node::Node;
 
@@ -78,10 +78,19 @@ impl CatchUp for PeerCatchUp {
                 fetched = shard.fetch_offered(index, offer, &leader, disk_space, is_needed) => fetched,
                 never = leader.watch_urgency() => match never {},
             };
-            if let Some(err) = fetched.as_ref().err().filter(|err| err.kind() == io::ErrorKind::StorageFull) {
-                leader.links.copies.without_space.lock().insert(group, (Instant::now(), err.to_string()));
-            }
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
+            match &fetched {
+                Ok(_) => leader.links.copies.succeeded(group),
+                Err(error) => {
+                    let cause = match error.kind() {
+                        io::ErrorKind::StorageFull => Cause::NoSpace,
+                        io::ErrorKind::InvalidData => Cause::Source,
+                        _ if leader.progress.lock().has_source_failed => Cause::Source,
+                        _ => Cause::OwnDisk,
+                    };
+                    leader.links.copies.failed(group, cause, error.to_string());
+                }
+            }
             if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {
                 // Notify the leader, so that it may repair the corruption before the next fetch.
                 batch_repair::report_corruption(&leader.links, leader.broker, place).await;
@@ -137,6 +146,7 @@ impl Source for Leader {
         let (links, broker, progress) = (self.links.clone(), self.broker, self.progress.clone());
         Box::pin(async move {
             let reply = links.ask(broker, kinds::CATCH_UP, body.freeze()).await;
+            progress.lock().has_source_failed |= reply.is_err();
             let reply = reply.map_err(|err| io::Error::other(format!("broker {broker}: {err}")))?;
             progress.lock().copied_bytes += reply.len() as u64;
             if !progress.lock().is_urgent {

@@ -10,8 +10,37 @@ use tokio::time::Instant;
 use crate::node::Node;
 use crate::problem::Problem;
 
-/// How long a copy that did not fit is reported. The leader offers its state again sooner.
-const REPORT_NO_SPACE_FOR: Duration = Duration::from_secs(5);
+/// How long a copy that has failed is reported. The leader offers its state again sooner.
+const REPORT_FAILURE_FOR: Duration = Duration::from_secs(5);
+
+/// The time for which a copy must keep failing before it counts. Single attempts fail whenever a leader changes.
+const LASTING_FAILURE: Duration = Duration::from_secs(3);
+
+/// How long a broker whose disk has rejected a copy gets no other, unless that copy succeeds after all.
+const AVOID_FOR: Duration = Duration::from_secs(60);
+
+/// The cause of a failed copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    NoSpace,
+    OwnDisk,
+    /// The leader can't be reached, or can't read its files.
+    Source,
+}
+
+/// The consecutive attempts to copy a shard that have failed for one cause.
+struct Failures {
+    cause: Cause,
+    first: Instant,
+    last: Instant,
+    error: String,
+}
+
+impl Failures {
+    fn are_lasting(&self) -> bool {
+        self.cause == Cause::NoSpace || self.last - self.first >= LASTING_FAILURE
+    }
+}
 
 /// The progress of one copy.
 #[derive(Clone, Copy, Default)]
@@ -22,6 +51,8 @@ pub(crate) struct Progress {
     pub(crate) total_bytes: u64,
     /// True if the shard can't commit without this replica, so that the copy has no rate limit.
     pub(crate) is_urgent: bool,
+    /// True if a request to the leader has failed.
+    pub(crate) has_source_failed: bool,
 }
 
 /// The copies of this broker.
@@ -29,8 +60,7 @@ pub(crate) struct Progress {
 pub(crate) struct RunningCopies {
     /// At most one for each shard.
     running: Mutex<Vec<Weak<Mutex<Progress>>>>,
-    /// The time and the error of each shard's last copy, if it did not fit on the disk.
-    pub(crate) without_space: Mutex<BTreeMap<RaftGroupId, (Instant, String)>>,
+    failures: Mutex<BTreeMap<RaftGroupId, Failures>>,
 }
 
 impl RunningCopies {
@@ -42,18 +72,48 @@ impl RunningCopies {
         copies.push(Arc::downgrade(&progress));
         progress
     }
+
+    pub(crate) fn succeeded(&self, group: RaftGroupId) {
+        self.failures.lock().remove(&group);
+    }
+
+    pub(crate) fn failed(&self, group: RaftGroupId, cause: Cause, error: String) {
+        let (mut failures, now) = (self.failures.lock(), Instant::now());
+        failures.retain(|_, it| now - it.last < AVOID_FOR);
+        let earlier = failures.get(&group).filter(|it| it.cause == cause && now - it.last < REPORT_FAILURE_FOR);
+        let first = earlier.map_or(now, |it| it.first);
+        failures.insert(group, Failures { cause, first, last: now, error });
+    }
+
+    /// Returns true if this broker's disk has lately kept rejecting a copy.
+    pub(crate) fn cannot_store(&self) -> bool {
+        let is_rejected =
+            |it: &Failures| it.cause == Cause::OwnDisk && it.are_lasting() && it.last.elapsed() < AVOID_FOR;
+        self.failures.lock().values().any(is_rejected)
+    }
+
+    /// Returns the errors of the copies that keep failing for a cause, if there are any.
+    fn errors(&self, cause: Cause) -> Option<String> {
+        let failures = self.failures.lock();
+        let is_current =
+            |it: &Failures| it.cause == cause && it.are_lasting() && it.last.elapsed() < REPORT_FAILURE_FOR;
+        let current = failures.iter().filter(|(_, it)| is_current(it));
+        let errors: Vec<String> = current.map(|(group, it)| format!("{group}: {}", it.error)).collect();
+        (!errors.is_empty()).then(|| errors.join("; "))
+    }
 }
 
 impl Node {
-    /// Returns a problem with the progress of this broker's copies, if any are running or don't fit.
+    /// Returns a problem with the progress of this broker's copies, if any are running or keep failing.
     pub fn catch_up_progress(&self) -> Option<Problem> {
-        let mut without_space = self.links.copies.without_space.lock();
-        without_space.retain(|_, (at, _)| at.elapsed() < REPORT_NO_SPACE_FOR);
-        if !without_space.is_empty() {
-            let needs: Vec<String> =
-                without_space.iter().map(|(group, (_, error))| format!("{group}: {error}")).collect();
-            let what = format!("the disk is full, so replicas can't catch up ({})", needs.join("; "));
-            return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
+        for (cause, what, hint) in [
+            (Cause::NoSpace, "the disk is full", "delete topics or records, or enlarge the disk"),
+            (Cause::OwnDisk, "the disk rejects new files", "repair the disk; the broker retries"),
+            (Cause::Source, "the leader sends no usable files", "check the broker that the error names, and its disk"),
+        ] {
+            if let Some(errors) = self.links.copies.errors(cause) {
+                return Some(Problem::limited(format!("{what}, so replicas can't catch up ({errors})"), hint));
+            }
         }
         let running = self.links.copies.running.lock().clone();
         let copies: Vec<Progress> = running.iter().filter_map(Weak::upgrade).map(|copy| *copy.lock()).collect();

@@ -14,9 +14,6 @@ const MAX_WAITING: usize = 1024;
 /// The time for which a successful repair is remembered. Reads that have failed before it are forgotten by then.
 const REPAIRED_MAX_AGE: Duration = Duration::from_secs(60);
 
-/// The time for which a failed repair keeps the broker from leading. Retries of fenced holes fail more often than that.
-const FAILURE_MAX_AGE: Duration = Duration::from_secs(60);
-
 /// The result of the last attempt to repair a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RepairState {
@@ -35,7 +32,8 @@ pub struct RepairRequests {
     added: Notify,
     states: Mutex<BTreeMap<PartitionId, RepairState>>,
     state_set: Notify,
-    last_failure: Mutex<Option<Instant>>,
+    /// The partitions with a segment that can't even be scanned, each with an offset in it.
+    pub(super) unreadable: Mutex<BTreeMap<PartitionId, i64>>,
 }
 
 impl RepairRequests {
@@ -69,13 +67,9 @@ impl RepairRequests {
         self.state_set.notify_one();
     }
 
-    /// Notes that records are still unreadable after a repair, although another replica may have them.
-    pub(super) fn note_failure(&self) {
-        *self.last_failure.lock() = Some(Instant::now());
-    }
-
-    pub(crate) fn has_failed_lately(&self) -> bool {
-        self.last_failure.lock().is_some_and(|at| at.elapsed() < FAILURE_MAX_AGE)
+    /// Returns true if records are still unreadable after a repair, although another replica may have them.
+    pub(crate) fn has_failures(&self) -> bool {
+        !self.unreadable.lock().is_empty() || self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_)))
     }
 
     /// Waits until there are partitions whose last repair has failed, and returns them.

@@ -1,4 +1,4 @@
-//! The sizes of the broker's own files and reserves, and the number of its shards. Defaults shrink on a small disk.
+//! The sizes of the broker's own files and reserves. Defaults shrink on a small disk.
 
 use std::time::Duration;
 
@@ -30,10 +30,6 @@ const WRITE_ONCE_PAUSE: Duration = Duration::from_secs(4);
 
 /// The time for which the journal of such a broker may stay unsynced. It lets the checkpoint come first.
 const WRITE_ONCE_SYNC_INTERVAL: Duration = WRITE_ONCE_PAUSE.saturating_add(Duration::from_secs(1));
-
-/// The cap on the default number of shards that a broker leads for each replication factor. The default is one shard
-/// per core, up to this number. More shards would share the same disk and gain nothing.
-const MAX_SHARDS: usize = 4;
 
 /// The minimum value of the size settings.
 const MIN_BYTES: u64 = 1 << 20;
@@ -104,15 +100,6 @@ pub(crate) fn journal_options(config: &BrokerConfig, sizes: Sizes) -> journal::O
         sync: config.durability() == Durability::Fsync,
         ..defaults
     }
-}
-
-/// Returns the number of shards that this broker leads for each replication factor in use.
-pub(crate) fn shards_per_broker(config: &BrokerConfig) -> u32 {
-    u32::try_from(config.shards_per_broker().unwrap_or_else(default_shards)).unwrap_or(u32::MAX)
-}
-
-fn default_shards() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from).min(MAX_SHARDS)
 }
 
 #[cfg(test)]

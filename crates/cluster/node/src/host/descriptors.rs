@@ -10,6 +10,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// moment.
 const RESERVED_DESCRIPTORS: usize = 200;
 
+/// A high limit is divided by this number for a larger reserve, since each core adds threads and connections with brokers.
+const RESERVED_SHARE: usize = 100;
+
 /// The maximum number of segments that are open at a time. Each may be mapped twice, and the kernel allows 65,530 maps.
 const MAX_SEGMENTS: usize = 16_384;
 
@@ -46,7 +49,7 @@ impl Descriptors {
     /// Divides the limit. Segments get half of the descriptors that are not reserved, up to [`MAX_SEGMENTS`] segments.
     /// Connections get the rest.
     pub fn within(limit: usize) -> Self {
-        let remaining = limit.saturating_sub(RESERVED_DESCRIPTORS);
+        let remaining = limit.saturating_sub(RESERVED_DESCRIPTORS.max(limit / RESERVED_SHARE));
         let half = remaining / 2;
         let segments = (half - index_descriptors(half)).clamp(1, MAX_SEGMENTS);
         Descriptors { segments, connections: remaining.saturating_sub(segments + index_descriptors(segments)) }
@@ -86,7 +89,7 @@ mod tests {
         };
         assert_eq!(shares(1024), (361, 418));
         assert_eq!(shares(20_000), (9644, 9900));
-        assert_eq!(shares(1 << 20), (16_384, 1_031_736));
+        assert_eq!(shares(1 << 20), (16_384, 1_021_451));
         assert_eq!(shares(100), (1, 0));
     }
 }

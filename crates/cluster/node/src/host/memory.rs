@@ -4,9 +4,9 @@
 //! the budgets take about half of the limit. The rest is for the partitions' state, the allocator, socket buffers and the
 //! page cache. A budget only makes work wait: each admits one item of any legal size.
 
-use std::thread::available_parallelism;
-
 use config::{BrokerConfig, Origin};
+
+use super::cores::{cores, stage_threads};
 
 const MIB: u64 = 1 << 20;
 
@@ -32,6 +32,8 @@ pub struct Memory {
     pub limit_bytes: Option<u64>,
     /// The threads for clients, and those of the async runtime.
     pub threads: usize,
+    /// The threads that replicate, and those that write segments.
+    pub stage_threads: usize,
     /// Requests in flight, and responses that clients have not read yet.
     pub request_bytes: usize,
     /// The unanswered proposals of one shard.
@@ -59,7 +61,7 @@ pub struct Memory {
 impl Memory {
     /// Returns the budgets on this machine. `cgroup_limit` is [`Env::memory_limit`](crate::Env::memory_limit).
     pub fn new(config: &BrokerConfig, cgroup_limit: Option<u64>) -> Self {
-        Memory::with_cores(config, cgroup_limit, available_parallelism().map_or(1, usize::from))
+        Memory::with_cores(config, cgroup_limit, cores(config))
     }
 
     fn with_cores(config: &BrokerConfig, cgroup_limit: Option<u64>, cores: usize) -> Self {
@@ -74,6 +76,7 @@ impl Memory {
         Memory {
             limit_bytes,
             threads,
+            stage_threads: stage_threads(threads),
             request_bytes: match u64::try_from(config.queued_max_request_bytes()) {
                 Ok(given @ 1..) => to_usize(given),
                 _ => scaled((256 * MIB).max(2 * largest_request)),

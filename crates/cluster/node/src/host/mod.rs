@@ -17,11 +17,13 @@
 pub(crate) mod authorities;
 pub(crate) mod bucket;
 pub(crate) mod cgroup;
+pub(crate) mod cores;
 pub(crate) mod descriptors;
 pub(crate) mod env;
 pub(crate) mod log_limit;
 pub(crate) mod memory;
 pub(crate) mod process;
+pub(crate) mod read_mostly;
 pub(crate) mod slow_disk;
 pub(crate) mod sockets;
 pub(crate) mod stable_clock;

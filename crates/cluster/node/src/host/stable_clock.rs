@@ -1,11 +1,15 @@
 //! A wall clock that ignores short-lived jumps. All code that deletes data by age reads this clock.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use model::{Clock, Mutex};
 
 /// The largest step of the wall clock that is accepted immediately.
 const MAX_STEP_MS: u64 = 10_000;
+
+/// The drift of the wall clock that is not noted. It exceeds the rounding of both clocks.
+const MAX_DRIFT_MS: u64 = 10;
 
 /// How long a larger jump must persist before it is accepted.
 const JUMP_DELAY_MS: i64 = 300_000;
@@ -15,6 +19,8 @@ pub struct StableClock {
     wall: Arc<dyn Clock>,
     uptime_ms: Box<dyn Fn() -> i64 + Send + Sync>,
     offsets: Mutex<Offsets>,
+    /// The accepted offset, or `i64::MIN` during a jump. While the wall clock agrees with it, a reading takes no lock.
+    steady_ms: AtomicI64,
 }
 
 /// Differences between the wall clock and the uptime.
@@ -27,17 +33,23 @@ struct Offsets {
 impl StableClock {
     /// Creates the clock. `uptime_ms` must be a monotonic clock.
     pub fn new(wall: Arc<dyn Clock>, uptime_ms: impl Fn() -> i64 + Send + Sync + 'static) -> Self {
-        let offsets = Mutex::new(Offsets { accepted_ms: wall.now_ms() - uptime_ms(), pending: None });
-        StableClock { wall, uptime_ms: Box::new(uptime_ms), offsets }
+        let accepted_ms = wall.now_ms() - uptime_ms();
+        let offsets = Mutex::new(Offsets { accepted_ms, pending: None });
+        StableClock { wall, uptime_ms: Box::new(uptime_ms), offsets, steady_ms: accepted_ms.into() }
     }
 }
 
 impl Clock for StableClock {
     fn now_ms(&self) -> i64 {
         let (wall_ms, uptime_ms) = (self.wall.now_ms(), (self.uptime_ms)());
-        let (offset_ms, mut offsets) = (wall_ms - uptime_ms, self.offsets.lock());
+        let offset_ms = wall_ms - uptime_ms;
+        if offset_ms.abs_diff(self.steady_ms.load(Ordering::Relaxed)) <= MAX_DRIFT_MS {
+            return wall_ms;
+        }
+        let mut offsets = self.offsets.lock();
         let is_close = |other_ms: i64| offset_ms.abs_diff(other_ms) <= MAX_STEP_MS;
         if !is_close(offsets.accepted_ms) {
+            self.steady_ms.store(i64::MIN, Ordering::Relaxed);
             let jump_s = (offset_ms - offsets.accepted_ms) / 1000;
             offsets.pending.take_if(|(pending_ms, _)| !is_close(*pending_ms));
             let (_, since_ms) = *offsets.pending.get_or_insert_with(|| {
@@ -50,6 +62,7 @@ impl Clock for StableClock {
             tracing::warn!(jump_s, "the clock jump has lasted; retention uses the new time now");
         }
         *offsets = Offsets { accepted_ms: offset_ms, pending: None };
+        self.steady_ms.store(offset_ms, Ordering::Relaxed);
         wall_ms
     }
 }

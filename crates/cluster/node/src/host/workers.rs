@@ -1,20 +1,21 @@
 //! The threads of the Raft groups and of the journal.
 //!
-//! In a cluster, one thread replicates all groups, and runs the connections with other brokers. It never waits for a
-//! disk. Each group's state machine has its own thread.
+//! In a cluster, the replication threads run openraft and the connections with other brokers, each for its share of the
+//! groups. They never wait for a disk. Each group's state machine has its own thread.
 //!
 //! A standalone broker sends no heartbeats. On a machine with few cores it runs all groups and the clients' first thread on
 //! one thread, and at times the journal too: a record then passes from the socket to the disk and back without waking
 //! another thread.
 
 use std::sync::Arc;
-use std::thread::available_parallelism;
 
-use config::Durability;
+use config::{BrokerConfig, Durability};
 use journal::Journal;
 use model::{BoxFuture, Executor};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
+
+use super::cores::cores;
 
 /// The maximum number of cores on which all groups share one thread. With more cores, running the groups in parallel
 /// gains more than the thread wake-ups cost.
@@ -24,7 +25,7 @@ const FEW_CORES: usize = 3;
 pub struct Workers {
     threads: Arc<dyn Executor>,
     shared: Option<SharedThread>,
-    replication: Option<SharedThread>,
+    replication: Vec<SharedThread>,
 }
 
 /// A thread that runs several workers. It ends when this handle is dropped and all its workers have ended.
@@ -46,27 +47,30 @@ impl SharedThread {
 impl Workers {
     /// Gives each worker its own thread.
     pub fn apart(threads: Arc<dyn Executor>) -> Arc<Self> {
-        Arc::new(Workers { threads, shared: None, replication: None })
+        Arc::new(Workers { threads, shared: None, replication: Vec::new() })
     }
 
     /// Runs all workers on one thread, if the machine has few cores.
-    pub async fn together(threads: Arc<dyn Executor>) -> Arc<Self> {
-        if available_parallelism().map_or(1, usize::from) > FEW_CORES {
+    pub async fn together(threads: Arc<dyn Executor>, config: &BrokerConfig) -> Arc<Self> {
+        if cores(config) > FEW_CORES {
             return Workers::apart(threads);
         }
         let shared = Some(SharedThread::start(&*threads, "broker").await);
-        Arc::new(Workers { threads, shared, replication: None })
+        Arc::new(Workers { threads, shared, replication: Vec::new() })
     }
 
-    /// Gives each worker its own thread, and starts the replication thread.
-    pub async fn in_cluster(threads: Arc<dyn Executor>) -> Arc<Self> {
-        let replication = Some(SharedThread::start(&*threads, "replication").await);
+    /// Gives each worker its own thread, and starts the replication threads.
+    pub async fn in_cluster(threads: Arc<dyn Executor>, replication_threads: usize) -> Arc<Self> {
+        let mut replication = Vec::new();
+        for number in 0..replication_threads {
+            replication.push(SharedThread::start(&*threads, &format!("replication-{number}")).await);
+        }
         Arc::new(Workers { threads, shared: None, replication })
     }
 
-    /// Returns the runtime of the replication thread.
-    pub(crate) fn replication(&self) -> Option<Handle> {
-        self.replication.as_ref().map(|thread| Handle::clone(&thread.runtime))
+    /// Returns the runtimes of the replication threads.
+    pub(crate) fn replication(&self) -> Vec<Handle> {
+        self.replication.iter().map(|thread| Handle::clone(&thread.runtime)).collect()
     }
 
     /// Returns the executor of the journal. A journal that syncs each write gets a dedicated thread, so that the groups
@@ -78,12 +82,13 @@ impl Workers {
         }
     }
 
-    /// Tells the journal which thread its appends come from. It visits a shared thread while there is only one client.
+    /// Tells the journal which thread its appends come from, if there is only one. It visits a shared thread while there is
+    /// only one client.
     pub(crate) fn configure_journal(self: &Arc<Self>, journal: &Journal) {
-        match (&self.replication, &self.shared) {
-            (Some(replication), _) => journal.gather_appends_of(&replication.runtime),
-            (None, Some(_)) => journal.allow_writes_on(self.clone()),
-            (None, None) => {}
+        if let [only] = &self.replication[..] {
+            journal.gather_appends_of(&only.runtime);
+        } else if self.shared.is_some() {
+            journal.allow_writes_on(self.clone());
         }
     }
 
@@ -140,7 +145,7 @@ mod tests {
     async fn workers_that_share_a_thread_keep_it_alive() {
         let seen = Arc::new(Mutex::new(Vec::new()));
         let shared = Some(SharedThread::start(&Threads, "shared").await);
-        let workers = Workers { threads: Arc::new(Threads), shared, replication: None };
+        let workers = Workers { threads: Arc::new(Threads), shared, replication: Vec::new() };
         let (go_on, mut may_end) = mpsc::channel::<()>(1);
         let (ended, end) = oneshot::channel();
         let noted = seen.clone();

@@ -101,13 +101,16 @@ fn start_standalone(
     };
     let nowhere = HostPort { host: "localhost".to_owned(), port: 0 };
     let me = Identity::new(BrokerId(meta.node_id), meta.directory_id, nowhere, None, &*env.random);
-    Ok((meta, Links::new(&me, &*env.clock, None)))
+    Ok((meta, Links::new(&me, &*env.clock, Vec::new())))
 }
 
 fn connections(me: &Identity, (secret, dialer): (Secret, Arc<dyn Dialer>), env: &Env, links: &Arc<Links>) -> Peers {
     let service = Arc::new(PeerService::new(links));
-    let options = Options { cadence: links.cadence, lateness: links.lateness.clone(), ..Options::default() };
-    let _connections_run_there = links.replication_thread.as_ref().map(Handle::enter);
+    let mut threads = links.replication_threads.iter();
+    let _main_connections_run_there = threads.next().map(Handle::enter);
+    let channel_threads = threads.cloned().collect();
+    let options =
+        Options { cadence: links.cadence, lateness: links.lateness.clone(), channel_threads, ..Options::default() };
     Peers::new(me.clone(), secret, options, dialer, service, env.random.clone())
 }
 
@@ -119,8 +122,12 @@ async fn ask_for_id(
     port: &Port,
 ) -> Result<BrokerId, StartError> {
     let temporary = Identity::new(JOINING_ID, Uuid::nil(), port.address.clone(), None, &*env.random);
-    let peers =
-        connections(&temporary, (secret.clone(), dialer.clone()), env, &Links::new(&temporary, &*env.clock, None));
+    let peers = connections(
+        &temporary,
+        (secret.clone(), dialer.clone()),
+        env,
+        &Links::new(&temporary, &*env.clock, Vec::new()),
+    );
     let begun = Instant::now();
     let result = loop {
         match ask_each(&peers, &cluster.join).await {

@@ -53,7 +53,8 @@ impl Node {
             rejects_writes,
             is_full,
             is_exhausted: self.disk_space.is_exhausted(),
-            fails_reads: self.repair_requests.has_failed_lately(),
+            fails_reads: self.repair_requests.has_failures(),
+            fails_copies: self.links.copies.cannot_store(),
             is_stopping: self.links.conditions.of(self.id()).is_stopping,
             write_ms: rounded_ms(self.journal.latency().expected()),
             stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
@@ -117,17 +118,18 @@ impl Links {
         self.conditions.impaired(|| self.connected_brokers().into_keys().chain([self.voter().broker()]).collect())
     }
 
-    /// Transfers each group that has a member which is better off. A broker that can still write does so only if such members are a
+    /// Transfers each group that has a member which is better off. A slow broker does so only if such members are a
     /// majority, since commits would otherwise wait for it anyway.
     async fn hand_over(&self) {
         let rejecting = self.conditions.brokers(|condition| condition.rejects_writes);
         let rejects_writes = rejecting.contains(&self.voter().broker());
+        let fails_reads = self.conditions.of(self.voter().broker()).fails_reads;
         let no_better = if rejects_writes { rejecting } else { self.impaired_brokers() };
         let transfers = self.led().into_iter().filter_map(|(group, _, member)| {
             let voters = member.members().all_voters();
             let mut better: BTreeSet<MemberId> = self.connected(voters.clone());
             better.retain(|voter| !no_better.contains(&voter.broker()));
-            let needed = if rejects_writes { 1 } else { voters.len() / 2 + 1 };
+            let needed = if rejects_writes || fails_reads { 1 } else { voters.len() / 2 + 1 };
             (better.len() >= needed).then(|| {
                 tracing::warn!(raft_group = %group, "this broker has a bad disk, and transfers a leadership");
                 member.transfer_leadership(self.best_successors(better))

@@ -1,12 +1,14 @@
 //! The condition of each broker's disk and replicas, as the brokers report it in their gossip. Leadership transfers, the
 //! placement of new partitions, and the status use it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use model::{BrokerId, RwLock};
+use model::BrokerId;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+
+use crate::host::read_mostly::ReadMostly;
 
 /// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
 pub(super) const STUCK_AFTER: Duration = Duration::from_secs(10);
@@ -31,6 +33,8 @@ pub(crate) struct Condition {
     pub(crate) is_exhausted: bool,
     /// True if it has records that it can neither read nor repair, and that another replica may have.
     pub(crate) fails_reads: bool,
+    /// True if its disk has lately rejected the copy of a shard.
+    pub(crate) fails_copies: bool,
     /// True if it is transferring its leaderships in order to exit.
     pub(crate) is_stopping: bool,
     /// The latency of its journal, see [`rounded_ms`].
@@ -44,12 +48,18 @@ pub(crate) struct Condition {
 impl Condition {
     /// Returns true if the broker gets no leadership for balance. A transfer to a slow disk stops writes for several syncs.
     pub(crate) fn has_bad_disk(&self) -> bool {
-        self.rejects_writes || self.fails_reads || self.write_ms >= MIN_SLOW_MS
+        self.has_errors() || self.write_ms >= MIN_SLOW_MS
+    }
+
+    fn has_errors(&self) -> bool {
+        self.rejects_writes || self.fails_reads || self.fails_copies
     }
 
     /// Returns true if the broker's disk has failed or hangs.
     pub(crate) fn is_broken(&self) -> bool {
-        (self.rejects_writes && !self.is_full) || Duration::from_millis(self.write_ms) >= STUCK_AFTER
+        (self.rejects_writes && !self.is_full)
+            || self.fails_copies
+            || Duration::from_millis(self.write_ms) >= STUCK_AFTER
     }
 }
 
@@ -61,45 +71,41 @@ pub(crate) fn rounded_ms(latency: Duration) -> u64 {
 }
 
 /// The last reported conditions of the brokers that have faults, which may include this one.
-#[derive(Debug, Default)]
-pub(crate) struct Conditions(RwLock<BTreeMap<BrokerId, Condition>>);
+#[derive(Default)]
+pub(crate) struct Conditions(ReadMostly<BrokerId, Condition>);
 
 impl Conditions {
     pub(crate) fn of(&self, broker: BrokerId) -> Condition {
-        self.0.read().get(&broker).cloned().unwrap_or_default()
+        self.0.get(&broker).unwrap_or_default()
     }
 
     pub(crate) fn set(&self, broker: BrokerId, condition: Condition) {
-        let mut faulty = self.0.write();
-        if condition == Condition::default() {
-            faulty.remove(&broker);
-        } else {
-            faulty.insert(broker, condition);
-        }
+        let is_healthy = condition == Condition::default();
+        self.0.change(|faulty| if is_healthy { faulty.remove(&broker) } else { faulty.insert(broker, condition) });
     }
 
     /// Returns the brokers whose condition `matches`. The function must reject the default.
     pub(crate) fn brokers(&self, matches: impl Fn(&Condition) -> bool) -> BTreeSet<BrokerId> {
-        self.0.read().iter().filter(|(_, condition)| matches(condition)).map(|(id, _)| *id).collect()
+        self.0.load().iter().filter(|(_, condition)| matches(condition)).map(|(id, _)| *id).collect()
     }
 
-    /// Returns the brokers that should not lead: they reject writes, fail reads, or write much more slowly than a majority
+    /// Returns the brokers that should not lead: their disks report errors, or they write much more slowly than a majority
     /// of those that `live` returns.
     pub(crate) fn impaired(&self, live: impl FnOnce() -> BTreeSet<BrokerId>) -> BTreeSet<BrokerId> {
-        if self.0.read().is_empty() {
+        if self.0.load().is_empty() {
             return BTreeSet::new();
         }
         let mut latencies: Vec<u64> = live().into_iter().map(|id| self.of(id).write_ms).collect();
         latencies.sort_unstable();
         let of_majority = latencies.get(latencies.len() / 2).copied().unwrap_or(0);
         let too_slow_ms = MIN_SLOW_MS.max(of_majority.saturating_mul(SLOW_FACTOR));
-        self.brokers(|condition| condition.rejects_writes || condition.fails_reads || condition.write_ms >= too_slow_ms)
+        self.brokers(|condition| condition.has_errors() || condition.write_ms >= too_slow_ms)
     }
 
     /// Returns the bytes that follow the report of leaders in a broker's gossip. Earlier versions ignore them there.
     pub(crate) fn encode(&self, broker: BrokerId) -> Vec<u8> {
         let encode = |condition| rmp_serde::to_vec_named(condition).expect("writing numbers to memory cannot fail");
-        self.0.read().get(&broker).map(encode).unwrap_or_default()
+        self.0.load().get(&broker).map(encode).unwrap_or_default()
     }
 
     /// Notes the condition in another broker's gossip.

@@ -14,7 +14,7 @@ use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
 use tokio::time::Instant;
 
-use crate::directory::sizes::shards_per_broker;
+use crate::host::cores::shards_per_broker;
 use crate::leadership::conditions::Condition;
 use crate::members::is_as_wanted;
 use crate::node::Node;

@@ -95,11 +95,13 @@ impl Opening {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
     /// The main connection between two brokers, for calls in both directions.
-    Pair = 1,
+    Pair,
     /// A connection for calls of the dialling broker only.
-    Ask = 2,
+    Ask,
     /// A request to forward all further bytes to another broker, and back.
-    Relay = 3,
+    Relay,
+    /// A [channel](crate::Peers::call_on) with this number, for calls of the dialling broker only.
+    Channel(u8),
 }
 
 /// Flow-control windows: bytes of unanswered calls that a broker accepts at a time, by lane.
@@ -120,12 +122,14 @@ pub(crate) struct Introduction {
     /// For `Purpose::Pair`: the brokers that relay the connection, starting with the one nearest to the dialling
     /// broker. For `Purpose::Relay`: the next broker.
     pub(crate) route: Vec<BrokerId>,
+    /// The number of channels that the sender has threads for, besides the main connection.
+    pub(crate) channels: u8,
 }
 
 /// The fourth message: the dialled broker introduces itself, or rejects the connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum HandshakeResponse {
-    Welcome { windows: Windows, identity: Identity },
+    Welcome { windows: Windows, identity: Identity, channels: u8 },
     Rejection(Rejection),
 }
 
@@ -153,13 +157,19 @@ pub(crate) enum Reason {
 
 impl Introduction {
     pub(crate) fn encode(&self, version: u8) -> Vec<u8> {
-        let mut body = vec![self.purpose as u8];
+        let mut body = match self.purpose {
+            Purpose::Pair => vec![1],
+            Purpose::Ask => vec![2],
+            Purpose::Relay => vec![3],
+            Purpose::Channel(number) => vec![4, number],
+        };
         body.extend(self.to.map_or(-1, |broker| broker.0).to_le_bytes());
         put_windows(&mut body, self.windows);
         put_identity(&mut body, &self.identity);
         if version >= RELAYS_SINCE {
             body.push(self.route.len() as u8);
             body.extend(self.route.iter().flat_map(|broker| broker.0.to_le_bytes()));
+            put_channels(&mut body, self.channels);
         }
         body
     }
@@ -171,6 +181,7 @@ impl Introduction {
             [1] => Purpose::Pair,
             [2] => Purpose::Ask,
             [3] => Purpose::Relay,
+            [4] => Purpose::Channel(u8::from_le_bytes(take(&mut body)?)),
             _ => return None,
         };
         let to = i32::from_le_bytes(take(&mut body)?);
@@ -181,17 +192,19 @@ impl Introduction {
             (0..length).map(|_| take(&mut body).map(i32::from_le_bytes).map(BrokerId)).collect();
         let route =
             route.filter(|route| route.len() <= MAX_RELAYS && (purpose != Purpose::Relay || route.len() == 1))?;
-        Some(Introduction { purpose, to: (to >= 0).then_some(BrokerId(to)), windows, identity, route })
+        let channels = if version >= RELAYS_SINCE { take_channels(&mut body) } else { 0 };
+        Some(Introduction { purpose, to: (to >= 0).then_some(BrokerId(to)), windows, identity, route, channels })
     }
 }
 
 impl HandshakeResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         match self {
-            HandshakeResponse::Welcome { windows, identity } => {
+            HandshakeResponse::Welcome { windows, identity, channels } => {
                 let mut body = vec![0];
                 put_windows(&mut body, *windows);
                 put_identity(&mut body, identity);
+                put_channels(&mut body, *channels);
                 body
             }
             HandshakeResponse::Rejection(Rejection { reason, words }) => {
@@ -206,7 +219,8 @@ impl HandshakeResponse {
         let reason = match take(&mut body)? {
             [0] => {
                 let windows = take_windows(&mut body)?;
-                return Some(HandshakeResponse::Welcome { windows, identity: take_identity(&mut body)? });
+                let identity = take_identity(&mut body)?;
+                return Some(HandshakeResponse::Welcome { windows, identity, channels: take_channels(&mut body) });
             }
             [1] => Reason::Misplaced,
             [2] => Reason::Myself,
@@ -225,6 +239,17 @@ fn put_windows(body: &mut Vec<u8>, windows: Windows) {
 fn take_windows(body: &mut &[u8]) -> Option<Windows> {
     let urgent = u32::from_le_bytes(take(body)?);
     Some(Windows { urgent, bulk: u32::from_le_bytes(take(body)?) })
+}
+
+/// A broker without channels omits their number, as earlier versions do.
+fn put_channels(body: &mut Vec<u8>, channels: u8) {
+    if channels > 0 {
+        body.push(channels);
+    }
+}
+
+fn take_channels(body: &mut &[u8]) -> u8 {
+    take(body).map_or(0, u8::from_le_bytes)
 }
 
 /// Encodes an identity, for handshakes and frames.

@@ -17,10 +17,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use crate::secret::PROOF_BYTES;
-use crate::{Identity, Secret, Stream, tls};
+use crate::{Secret, Stream, tls};
 use greeting::{
     HandshakeResponse, Introduction, MAX_BODY_BYTES, OPENING_BYTES, Opening, RELAYS_SINCE, Reason, Rejection, VERSIONS,
-    Windows,
 };
 
 /// The length of a probe: more than fits into a jumbo frame, and less than TCP sends without an acknowledgement.
@@ -74,13 +73,13 @@ impl From<io::Error> for HandshakeError {
     }
 }
 
-/// Does the handshake of the dialling broker. Returns the other end's windows and identity.
+/// Does the handshake of the dialling broker. Returns the other end's side of it.
 pub(crate) async fn dial(
     stream: &mut dyn Stream,
     secret: &Secret,
     random: &dyn Random,
     me: &Introduction,
-) -> Result<(Windows, Identity), HandshakeError> {
+) -> Result<Introduction, HandshakeError> {
     let knock = Opening::knock(secret, VERSIONS, nonce(random));
     stream.write_all(&knock.0).await?;
     stream.flush().await?;
@@ -107,7 +106,9 @@ pub(crate) async fn dial(
     let body = answer.open(secret, "tidelog peer answer", &said).ok_or(HandshakeError::WrongSecret)?;
     match HandshakeResponse::decode(body).ok_or(HandshakeError::Malformed)? {
         HandshakeResponse::Rejection(rejection) => Err(HandshakeError::Rejected(rejection)),
-        HandshakeResponse::Welcome { windows, identity } => Ok((windows, identity)),
+        HandshakeResponse::Welcome { windows, identity, channels } => {
+            Ok(Introduction { windows, identity, channels, ..me.clone() })
+        }
     }
 }
 

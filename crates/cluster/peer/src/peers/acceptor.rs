@@ -18,7 +18,7 @@ use super::relay::NextHop;
 use super::{Inner, Registration};
 use crate::handshake::greeting::{HandshakeResponse, Purpose, Reason};
 use crate::handshake::{HandshakeError, receive};
-use crate::stream::limit_delay;
+use crate::stream::{Movable, limit_delay};
 use crate::{Identity, Stream};
 
 /// The pause after a failed accept, for example when the process has no file descriptors left.
@@ -53,7 +53,7 @@ pub(crate) async fn accept(inner: Arc<Inner>, socket: TcpListener) {
             accepted = socket.accept() => accepted,
         };
         match accepted {
-            Ok((stream, from)) if limit_delay(&stream).is_ok() => attach(&inner, Box::new(stream), from),
+            Ok((stream, from)) if limit_delay(&stream).is_ok() => attach(&inner, Box::new(Movable::new(stream)), from),
             Ok(_) => {} // the connection is gone already
             Err(err) => {
                 tracing::warn!(%err, "a broker's connection could not be accepted");
@@ -88,7 +88,10 @@ pub(crate) fn attach(inner: &Arc<Inner>, stream: Box<dyn Stream>, from: SocketAd
         shared.acceptor.waiting.lock().connections.remove(&number);
         let is_server = true;
         match accepted {
-            Some((stream, Accepted::Direct(registration))) => registration.run(stream, is_server).await,
+            Some((stream, Accepted::Direct(registration))) => match registration.link.purpose {
+                Purpose::Channel(number) => shared.spawn_on(number, registration.run(stream, is_server)),
+                _ => registration.run(stream, is_server).await,
+            },
             Some((stream, Accepted::Relayed(onward))) => tokio::select! {
                 biased;
                 () = shared.stopped() => {}
@@ -142,10 +145,14 @@ async fn handshake(inner: &Arc<Inner>, stream: Box<dyn Stream>) -> Result<(Box<d
     let registered = match (check_introduction(&me, &them), them.purpose) {
         (Err(rejection), _) => Err(rejection),
         (Ok(()), Purpose::Relay) => NextHop::open(inner, them.route[0]).await.map(Accepted::Relayed),
-        (Ok(()), Purpose::Pair | Purpose::Ask) => inner.register(them, dialled_by_me).map(Accepted::Direct),
+        (Ok(()), _) => inner.register(them, dialled_by_me).map(Accepted::Direct),
     };
     let answer = match &registered {
-        Ok(_) => HandshakeResponse::Welcome { windows: inner.windows(), identity: Identity::clone(&me) },
+        Ok(_) => HandshakeResponse::Welcome {
+            windows: inner.windows(),
+            identity: Identity::clone(&me),
+            channels: inner.channels(),
+        },
         Err(rejection) => HandshakeResponse::Rejection(rejection.clone()),
     };
     introduced.answer(&mut *stream, &inner.secret, &answer).await?;

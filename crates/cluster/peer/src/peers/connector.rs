@@ -156,14 +156,14 @@ pub(super) async fn introduce(
     route: Vec<BrokerId>,
 ) -> Result<Introduction, DialError> {
     let me = Identity::clone(&inner.table.lock().me);
-    let me = Introduction { purpose, to, windows: inner.windows(), identity: me, route };
+    let me = Introduction { purpose, to, windows: inner.windows(), identity: me, route, channels: inner.channels() };
     let shaken = timeout(HANDSHAKE_TIMEOUT, handshake::dial(stream, &inner.secret, &*inner.random, &me)).await;
     let failed = |reason| DialError::Handshake(address.clone(), reason);
-    let (windows, identity) = shaken.unwrap_or(Err(HandshakeError::TooSlow)).map_err(failed)?;
-    if to.is_some_and(|to| to != identity.broker) {
+    let them = shaken.unwrap_or(Err(HandshakeError::TooSlow)).map_err(failed)?;
+    if to.is_some_and(|to| to != them.identity.broker) {
         return Err(failed(HandshakeError::Malformed)); // it ought to have rejected
     }
-    Ok(Introduction { windows, identity, ..me })
+    Ok(them)
 }
 
 /// Registers a connection that this broker has opened.

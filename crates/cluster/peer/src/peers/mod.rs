@@ -5,12 +5,14 @@
 //! | `table` | which brokers are known and connected, and which of two connections stays |
 //! | `connector` | opens connections |
 //! | `acceptor` | accepts connections |
+//! | `channels` | further connections, on other threads |
 //! | `relay` | connections through other brokers |
 //! | `history` | the recent faults of a connection |
 //! | `identity_check` | decides if two brokers belong together |
 //! | `logged_faults` | logs each fault only once |
 
 mod acceptor;
+mod channels;
 mod connector;
 mod history;
 mod identity_check;
@@ -162,6 +164,31 @@ impl Peers {
         }
     }
 
+    /// Like [`call`](Self::call), over a *channel*: a further connection that runs on its own
+    /// [thread](Options::channel_threads) at both ends. Its number is `key` modulo the threads of the broker that has fewer, and
+    /// 0 is the main connection. That one also carries the calls while their channel is being opened, or if it is relayed.
+    pub fn call_on(&self, key: usize, to: BrokerId, kind: u8, urgency: Urgency, message: Message) -> Call {
+        let mut table = self.0.table.lock();
+        let main = match table.link(to) {
+            Ok(main) => main.clone(),
+            Err(err) => return Call::rejected(err),
+        };
+        let number = (key % (usize::from(main.channels.min(self.0.channels())) + 1)) as u8;
+        if number > 0
+            && let Some(channels) = table.channels(to)
+        {
+            if let Some(channel) = channels.outgoing(number) {
+                return Call::over(channel, kind, urgency, message);
+            }
+            if channels.begin_attempt(number)
+                && let Some(address) = table.neighbor_address(to)
+            {
+                self.0.spawn_on(number, channels::run(self.0.clone(), to, address, number));
+            }
+        }
+        Call::over(&main, kind, urgency, message)
+    }
+
     /// Calls the broker at an address, on a separate connection. This is for brokers whose ids are not known yet. The
     /// call takes at most [`CALL_TIMEOUT`].
     ///
@@ -241,9 +268,15 @@ impl Peers {
 impl Inner {
     /// Runs a task that [`Peers::shutdown`] waits for.
     fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_on(0, task);
+    }
+
+    /// Does the same on the thread of a channel.
+    fn spawn_on(self: &Arc<Self>, channel: u8, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.send_modify(|tasks| *tasks += 1);
         let counted = Counted(self.clone());
-        model::spawn_in(&self.runtime, async move {
+        let thread = channel.checked_sub(1).and_then(|index| self.options.channel_threads.get(usize::from(index)));
+        model::spawn_in(thread.unwrap_or(&self.runtime), async move {
             task.await;
             drop(counted);
         });
@@ -289,6 +322,11 @@ impl Inner {
     fn windows(&self) -> Windows {
         let bytes = u32::try_from(self.options.window_bytes).unwrap_or(u32::MAX);
         Windows { urgent: bytes / URGENT_SHARE as u32, bulk: bytes }
+    }
+
+    /// Returns the number of channels that this broker has threads for.
+    fn channels(&self) -> u8 {
+        u8::try_from(self.options.channel_threads.len()).unwrap_or(u8::MAX)
     }
 
     /// Adds a random jitter of up to a quarter to a backoff, so that brokers do not dial in lockstep.

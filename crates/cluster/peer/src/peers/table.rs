@@ -10,6 +10,7 @@ use model::{BrokerId, HostPort};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::channels::Channels;
 use super::history::History;
 use super::identity_check::{check_cluster, in_use};
 use super::relay::Route;
@@ -45,6 +46,7 @@ struct Entry {
     /// one.
     address: Option<HostPort>,
     link: Option<Arc<Link>>,
+    channels: Channels,
     state: PeerState,
     /// True if a live process was seen at `address`: this broker has dialled it there successfully, or the process has
     /// reported that address as its own. Only then does a refused connection mean that the process is dead.
@@ -188,6 +190,10 @@ impl Table {
         }
     }
 
+    pub(super) fn channels(&mut self, id: BrokerId) -> Option<&mut Channels> {
+        self.entries.get_mut(&id).map(|entry| &mut entry.channels)
+    }
+
     /// Returns all connections.
     pub(crate) fn links(&self) -> impl Iterator<Item = &Arc<Link>> {
         self.links.values()
@@ -253,6 +259,12 @@ impl Table {
                 return Err(later("too many brokers are connecting; try again"));
             }
             Purpose::Ask | Purpose::Relay => self.check_id(identity),
+            Purpose::Channel(_)
+                if self.link(identity.broker).is_ok_and(|main| main.identity().is_process(identity)) =>
+            {
+                Ok(())
+            }
+            Purpose::Channel(_) => return Err(later("a channel needs a main connection")),
         };
         if accepted.is_err()
             && let Ok(current) = self.link(identity.broker)
@@ -276,6 +288,9 @@ impl Table {
                 self.announce_neighbors(false);
             }
             Purpose::Pair => link.retire(),
+            Purpose::Channel(number) => {
+                self.entries.entry(id).or_insert_with(Entry::new).channels.add(number, link.clone(), dialled_by_me);
+            }
         }
         Ok(link)
     }
@@ -321,6 +336,7 @@ impl Table {
             _ => tracing::info!(broker = %link.broker, reason = end.words(), "the connection with a broker ended"),
         }
         entry.link = None;
+        entry.channels.close(end.words());
         entry.fell_silent = matches!(end, End::Silent(_)) || !link.is_direct();
         if link.is_direct() {
             entry.history.failed(end.words());
@@ -393,6 +409,7 @@ impl Entry {
         Entry {
             address: None,
             link: None,
+            channels: Channels::default(),
             state: PeerState::Down {
                 reason: "there was no connection yet".to_owned(),
                 gone: false,
@@ -420,9 +437,11 @@ impl Entry {
         }
         if let Some(current) = self.link.replace(link) {
             if current.identity().is_process(&identity) {
-                current.retire()
+                current.retire();
             } else {
-                current.end("its process was restarted")
+                let reason = "its process was restarted";
+                current.end(reason);
+                self.channels.close(reason);
             }
         }
         let since = match &self.state {

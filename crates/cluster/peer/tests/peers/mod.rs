@@ -7,10 +7,12 @@
 //! | `relays` | broken links, a wrong MTU, and connections through other brokers |
 //! | `secrecy` | strangers, wrong secrets, tampering |
 //! | `calls` | replies, order, urgency, limits, timeouts |
+//! | `channels` | further connections between two brokers |
 //! | `random_faults` | random faults in all of that, from a seed |
 //! | `support` | the network, and a service that does what a call's kind says |
 
 mod calls;
+mod channels;
 mod membership;
 mod presence;
 mod random_faults;

@@ -52,6 +52,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("`false` disables the console on the HTTP port. Metrics and health checks stay available."),
     list("console.hosts").default("")
         .works("Additional host names by which browsers reach the console. `localhost`, IP addresses, names without a dot, and advertised names are always allowed. Without authentication, other names are refused to prevent DNS rebinding."),
+    int("cpu.cores").default("0").between(0, 1024)
+        .works("Cores that the broker sizes its threads and shards for. 0 means those of the machine, or the CPU limit of its cgroup. The broker does not enforce the number."),
     string("data-dir").default("tidelog-data").rule(Rule::NotEmpty)
         .works("The broker's only data directory. It is created if it is missing."),
     boolean("default.remote.storage.enable").default("false").cluster_wide()
@@ -109,7 +111,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     boolean("secure").default("false")
         .works("Enables TLS, authentication and ACLs, by changing the defaults of listeners, sasl.enabled.mechanisms, authorizer.class.name, super.users and cluster.ssl.enable; the same as `--secure`."),
     int("shards.per.broker").between(1, 64)
-        .works("Number of Raft groups that this broker leads. If unset, the number of its cores, but at most 4. It has an effect only when the data directory is created."),
+        .works("Number of Raft groups that this broker leads. If unset, one for each of up to 4 cores, and one for every two cores of a larger machine, up to 16. Added shards get new partitions only."),
     string("sqs").rule(Rule::NotEmpty)
         .works("`host:port` on which the clients of Amazon SQS and SNS connect, or `off`; the same as `--sqs`. It has the TLS of the most secure listener, and needs access keys if that listener has SASL. If unset, a standalone broker without `listeners` uses localhost:9324, if the port is free. Otherwise it is off."),
     string("super.users").default("")

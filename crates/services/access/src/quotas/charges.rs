@@ -45,8 +45,8 @@ impl<'a> Client<'a> {
         let Some(ClientQuota { rate, key }) = self.quota(kind) else { return 0 };
         let quotas = &self.access.quotas;
         let now_ms = quotas.now_ms();
-        let mut used = quotas.used();
-        let count = used.rate(quotas.window, now_ms, key);
+        let count = quotas.used.rate(quotas.window, now_ms, key);
+        let mut count = count.lock();
         count.add(quotas.window, now_ms, amount);
         milliseconds(count.wait_ms(quotas.window, now_ms, rate))
     }
@@ -57,8 +57,12 @@ impl<'a> Client<'a> {
         let Some(ClientQuota { rate, key }) = self.quota(kind) else { return Ok(()) };
         let quotas = &self.access.quotas;
         let now_ms = quotas.now_ms();
-        let mut used = quotas.used();
-        used.rate(quotas.window, now_ms, key).add_within(quotas.window, now_ms, rate, amount).map_err(milliseconds)
+        quotas
+            .used
+            .rate(quotas.window, now_ms, key)
+            .lock()
+            .add_within(quotas.window, now_ms, rate, amount)
+            .map_err(milliseconds)
     }
 
     /// Charges the CPU time of a request, where one second of one thread is 100 (percent). The throttle time is capped
@@ -74,8 +78,7 @@ impl<'a> Client<'a> {
         let Some(ClientQuota { rate, key }) = self.quota(QuotaKind::Fetched) else { return usize::MAX };
         let quotas = &self.access.quotas;
         let now_ms = quotas.now_ms();
-        let mut used = quotas.used();
-        (used.rate(quotas.window, now_ms, key).remaining(quotas.window, now_ms, rate) as usize).max(1)
+        (quotas.used.rate(quotas.window, now_ms, key).lock().remaining(quotas.window, now_ms, rate) as usize).max(1)
     }
 
     /// Returns an error while the client is over its quota, and may not lock records. Members of share groups and
@@ -115,8 +118,8 @@ impl Mutations<'_> {
         let quotas = &self.client.access.quotas;
         let window = quotas.window_of_mutations;
         let now_ms = quotas.now_ms();
-        let mut used = quotas.used();
-        let tokens = used.tokens(window, now_ms, key.clone(), *rate);
+        let tokens = quotas.used.tokens(window, now_ms, key.clone(), *rate);
+        let mut tokens = tokens.lock();
         if self.is_strict {
             self.wait_ms = self.wait_ms.max(milliseconds(tokens.wait_ms(window, now_ms, *rate)));
             if self.wait_ms > 0 {

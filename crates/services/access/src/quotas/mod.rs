@@ -8,16 +8,16 @@
 
 pub(crate) mod charges;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use config::BrokerConfig;
 use controller::ClusterImage;
 use model::Mutex;
+use node::ReadMostly;
 use security::{Limits, QuotaKind, Rate, Tokens, Window};
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ pub(crate) struct Quotas {
     /// The window for partitions that are created and deleted.
     pub(crate) window_of_mutations: Window,
     start: Instant,
-    used: Mutex<Used>,
+    pub(crate) used: Used,
 }
 
 /// The key of a usage counter: the kind of quota, the user and the client id. The client id is empty for a per-user
@@ -56,13 +56,13 @@ pub(crate) struct Used {
 
 /// The usage counters of clients: at most [`MAX_COUNTED`], plus the shared overflow counters.
 struct Counts<T> {
-    of_clients: BTreeMap<Key, T>,
-    swept_ms: u64,
+    of_clients: ReadMostly<Key, Arc<Mutex<T>>>,
+    swept_ms: AtomicU64,
 }
 
 impl<T> Default for Counts<T> {
     fn default() -> Self {
-        Counts { of_clients: BTreeMap::new(), swept_ms: 0 }
+        Counts { of_clients: ReadMostly::default(), swept_ms: AtomicU64::new(0) }
     }
 }
 
@@ -79,7 +79,7 @@ impl Quotas {
                 config.controller_quota_window_size_seconds(),
             ),
             start: Instant::now(),
-            used: Mutex::default(),
+            used: Used::default(),
         }
     }
 
@@ -109,26 +109,22 @@ impl Quotas {
         let rate = self.limits.load().of_address(address)?;
         let key = (QuotaKind::Connections, address.to_canonical().to_string(), String::new());
         let now_ms = self.now_ms();
-        let mut used = self.used();
-        let wait_ms = used.rate(self.window, now_ms, key).add_within(self.window, now_ms, rate, 1.0).err()?;
+        let wait_ms =
+            self.used.rate(self.window, now_ms, key).lock().add_within(self.window, now_ms, rate, 1.0).err()?;
         Some(Duration::from_millis(wait_ms.min(self.window.sample_ms)))
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
-
-    pub(crate) fn used(&self) -> MutexGuard<'_, Used> {
-        self.used.lock()
-    }
 }
 
 impl Used {
-    pub(crate) fn rate(&mut self, window: Window, now_ms: u64, key: Key) -> &mut Rate {
+    pub(crate) fn rate(&self, window: Window, now_ms: u64, key: Key) -> Arc<Mutex<Rate>> {
         self.rates.get(now_ms, key, |rate| rate.is_over(window, now_ms), Rate::default)
     }
 
-    pub(crate) fn tokens(&mut self, window: Window, now_ms: u64, key: Key, rate: f64) -> &mut Tokens {
+    pub(crate) fn tokens(&self, window: Window, now_ms: u64, key: Key, rate: f64) -> Arc<Mutex<Tokens>> {
         let is_unused = |tokens: &mut Tokens| tokens.wait_ms(window, now_ms, rate) == 0;
         self.tokens.get(now_ms, key, is_unused, || Tokens::full(window, now_ms, rate))
     }
@@ -136,21 +132,19 @@ impl Used {
 
 impl<T> Counts<T> {
     /// Returns a client's counter, or the shared overflow counter if too many clients are tracked already.
-    fn get(
-        &mut self,
-        now_ms: u64,
-        key: Key,
-        mut is_unused: impl FnMut(&mut T) -> bool,
-        new: impl FnOnce() -> T,
-    ) -> &mut T {
-        let is_full = self.of_clients.len() >= MAX_COUNTED && !self.of_clients.contains_key(&key);
-        if is_full && now_ms >= self.swept_ms + SWEEP_MS {
-            self.of_clients.retain(|_, count| !is_unused(count));
-            self.swept_ms = now_ms;
+    fn get(&self, now_ms: u64, key: Key, is_unused: impl Fn(&mut T) -> bool, new: impl FnOnce() -> T) -> Arc<Mutex<T>> {
+        if let Some(count) = self.of_clients.get(&key) {
+            return count;
         }
-        let is_full = is_full && self.of_clients.len() >= MAX_COUNTED;
-        let key = if is_full { (key.0, String::new(), String::new()) } else { key };
-        self.of_clients.entry(key).or_insert_with(new)
+        if self.of_clients.snapshot().len() >= MAX_COUNTED && now_ms >= self.swept_ms.load(Ordering::Relaxed) + SWEEP_MS
+        {
+            self.swept_ms.store(now_ms, Ordering::Relaxed);
+            self.of_clients.remove_if(|_, count| is_unused(&mut count.lock()));
+        }
+        self.of_clients.change(|counts| {
+            let key = if counts.len() >= MAX_COUNTED { (key.0, String::new(), String::new()) } else { key };
+            counts.entry(key).or_insert_with(|| Arc::new(Mutex::new(new()))).clone()
+        })
     }
 }
 
@@ -183,16 +177,16 @@ mod tests {
 
     #[test]
     fn no_more_clients_are_counted_than_there_is_room_for() {
-        let (mut used, window) = (Used::default(), Window { samples: 11, sample_ms: 1000 });
+        let (used, window) = (Used::default(), Window { samples: 11, sample_ms: 1000 });
         let key = |number: usize| (QuotaKind::Produced, String::new(), number.to_string());
-        (0..MAX_COUNTED + 10).for_each(|number| used.rate(window, 5000, key(number)).add(window, 5000, 1.0));
-        assert_eq!(used.rates.of_clients.len(), MAX_COUNTED + 1, "those beyond share one count");
-        used.rate(window, 20_000, key(MAX_COUNTED)).add(window, 20_000, 1.0);
-        assert_eq!(used.rates.of_clients.len(), 1, "the others use nothing any more");
+        (0..MAX_COUNTED + 10).for_each(|number| used.rate(window, 5000, key(number)).lock().add(window, 5000, 1.0));
+        assert_eq!(used.rates.of_clients.snapshot().len(), MAX_COUNTED + 1, "those beyond share one count");
+        used.rate(window, 20_000, key(MAX_COUNTED)).lock().add(window, 20_000, 1.0);
+        assert_eq!(used.rates.of_clients.snapshot().len(), 1, "the others use nothing any more");
 
-        (0..MAX_COUNTED + 10).for_each(|number| used.tokens(window, 5000, key(number), 1.0).take(50.0));
-        assert_eq!(used.tokens.of_clients.len(), MAX_COUNTED + 1);
+        (0..MAX_COUNTED + 10).for_each(|number| used.tokens(window, 5000, key(number), 1.0).lock().take(50.0));
+        assert_eq!(used.tokens.of_clients.snapshot().len(), MAX_COUNTED + 1);
         used.tokens(window, 1_000_000, key(MAX_COUNTED), 1.0);
-        assert_eq!(used.tokens.of_clients.len(), 1, "no other client must wait any more");
+        assert_eq!(used.tokens.of_clients.snapshot().len(), 1, "no other client must wait any more");
     }
 }

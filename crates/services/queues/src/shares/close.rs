@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::service::Queues;
-use crate::shares::partition::SharePartition;
 
 /// The timeout for a leader's response. A leader that does not respond is probably down, and its successor reads the
 /// stored state.
@@ -51,13 +50,7 @@ impl Queues {
     }
 
     async fn close_shares_here(&self, group: &str) {
-        let closed: Vec<Arc<SharePartition>> = {
-            let mut partitions = self.shares.partitions();
-            let closed = partitions.values().filter(|known| *known.key.group == *group).cloned().collect();
-            partitions.retain(|key, _| *key.group != *group);
-            closed
-        };
-        for partition in closed {
+        for (_, partition) in self.shares.partitions.remove_if(|key, _| *key.group == *group) {
             partition.saved.lock().await.is_closed = true; // this also waits for the end of a write
             partition.partition.changed(); // wakes members that wait there, so that they open the group again
         }

@@ -81,7 +81,7 @@ impl SharePartition {
 
     /// Returns false if the group was closed here, or opened again with another state.
     fn is_current(&self, service: &Queues) -> bool {
-        service.shares.partitions().get(&self.key).is_some_and(|current| std::ptr::eq(&**current, self))
+        service.shares.partitions.get(&self.key).is_some_and(|current| std::ptr::eq(&*current, self))
     }
 
     /// Stores the current problem (or `None`) for descriptions of the group, and logs it if it has changed.

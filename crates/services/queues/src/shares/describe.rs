@@ -137,8 +137,7 @@ impl Queues {
     /// Describes the groups in the partitions that this broker leads. Omits groups that nobody has used since this
     /// broker became the leader.
     pub fn described_shares(&self) -> Vec<(String, Described)> {
-        // Copy the list, because `describe` may read from the disk, and the map must not stay locked meanwhile.
-        let known: Vec<Arc<SharePartition>> = self.shares.partitions().values().cloned().collect();
+        let known: Vec<Arc<SharePartition>> = self.shares.partitions.snapshot().values().cloned().collect();
         let describe = |known: &Arc<SharePartition>| {
             let settings = self.shares.settings_of(self, &known.key.group);
             known.look_ahead_once(self.shares.now(), &settings);
@@ -177,7 +176,7 @@ impl Queues {
 
     /// Saves what [`Queues::described_shares`] has found out about delayed and deleted records.
     pub async fn save_delayed_records(self: &Arc<Self>) {
-        let known: Vec<Arc<SharePartition>> = self.shares.partitions().values().cloned().collect();
+        let known: Vec<Arc<SharePartition>> = self.shares.partitions.snapshot().values().cloned().collect();
         for partition in known {
             partition.handle_failures(self);
             partition.save_many_changes(self).await;

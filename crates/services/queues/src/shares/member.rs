@@ -74,7 +74,7 @@ impl ShareMember<'_> {
         let max_sessions =
             usize::try_from(self.service.config().group_share_max_share_sessions()).unwrap_or(usize::MAX);
         let connection = self.client.peer.connection;
-        self.service.shares.sessions().request(&self.member, connection, epoch, added, forgotten, max_sessions)
+        self.service.shares.sessions.request(&self.member, connection, epoch, added, forgotten, max_sessions)
     }
 
     /// Settles records or extends their locks, and then takes the next step. Each partition succeeds or fails by itself.

@@ -47,13 +47,12 @@ pub(crate) mod settings;
 pub(crate) mod state;
 pub(crate) mod workers;
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use model::{Clock, Mutex, RwLock, TopicId};
-use node::{Env, Node};
+use model::{Clock, TopicId};
+use node::{Env, Node, ReadMostly};
 use partition::SharePartition;
 use sessions::Sessions;
 use settings::CachedSettings;
@@ -80,9 +79,9 @@ pub struct Shares {
     /// The clocks for delays.
     clock: Arc<dyn Clock>,
     stable_clock: Arc<dyn Clock>,
-    sessions: Mutex<Sessions>,
-    partitions: Mutex<BTreeMap<ShareKey, Arc<SharePartition>>>,
-    settings: RwLock<CachedSettings>,
+    sessions: Sessions,
+    partitions: ReadMostly<ShareKey, Arc<SharePartition>>,
+    settings: CachedSettings,
     workers: Workers,
     /// Held while a share-partition state is looked up for the first time.
     opening: tokio::sync::Mutex<()>,
@@ -98,9 +97,9 @@ impl Shares {
             started: Instant::now(),
             clock: env.clock.clone(),
             stable_clock: env.stable_clock.clone(),
-            sessions: Mutex::default(),
-            partitions: Mutex::default(),
-            settings: RwLock::default(),
+            sessions: Sessions::default(),
+            partitions: ReadMostly::default(),
+            settings: CachedSettings::default(),
             workers: Workers::default(),
             opening: tokio::sync::Mutex::default(),
             dropped_records: AtomicU64::new(0),
@@ -110,7 +109,7 @@ impl Shares {
 
     /// Returns the settings of a group.
     pub fn settings_of(&self, node: &Node, group: &str) -> Arc<ShareSettings> {
-        CachedSettings::get(&self.settings, node, group)
+        self.settings.get(node, group)
     }
 
     /// Returns the time for locks and delays.
@@ -132,24 +131,16 @@ impl Shares {
 
     /// Forgets the in-memory state of all groups in the partitions of deleted topics.
     pub(crate) fn forget_topics(&self, is_deleted: impl Fn(TopicId) -> bool) {
-        self.partitions().retain(|key, _| !is_deleted(key.partition.topic));
+        self.partitions.remove_if(|key, _| is_deleted(key.partition.topic));
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
-        let partitions = self.partitions().len();
-        let sessions = self.sessions().count();
+        let partitions = self.partitions.snapshot().len();
+        let sessions = self.sessions.count();
         [("share partitions", partitions), ("share sessions", sessions)]
     }
 
     fn worker(&self, member: &Member) -> Worker {
         self.workers.get(member)
-    }
-
-    fn sessions(&self) -> MutexGuard<'_, Sessions> {
-        self.sessions.lock()
-    }
-
-    fn partitions(&self) -> MutexGuard<'_, BTreeMap<ShareKey, Arc<SharePartition>>> {
-        self.partitions.lock()
     }
 }

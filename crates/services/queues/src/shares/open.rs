@@ -25,19 +25,19 @@ pub(crate) struct Generation {
 impl Queues {
     /// Ends a member's session, and releases its records.
     pub(crate) fn close_share_session(self: &Arc<Self>, member: &Member) {
-        self.shares.sessions().close(member);
+        self.shares.sessions.close(member);
         self.release_shares(member);
     }
 
     /// Ends the sessions of a connection, and releases their records so that other members can get them immediately.
     pub fn close_share_sessions_of(self: &Arc<Self>, peer: &Peer) {
-        let closed = self.shares.sessions().close_connection(peer.connection);
+        let closed = self.shares.sessions.close_connection(peer.connection);
         closed.iter().for_each(|member| self.release_shares(member));
     }
 
     fn release_shares(self: &Arc<Self>, member: &Member) {
         let partitions: Vec<Arc<SharePartition>> = {
-            let partitions = self.shares.partitions();
+            let partitions = self.shares.partitions.snapshot();
             partitions.iter().filter(|(key, _)| *key.group == *member.group).map(|(_, one)| one.clone()).collect()
         };
         if !partitions.is_empty() {
@@ -83,10 +83,7 @@ impl Queues {
     ) -> Result<Arc<SharePartition>, ErrorCode> {
         let partition = self.led_at(id)?;
         let key = ShareKey { group: (**group).into(), partition: id };
-        let known = || {
-            let known = self.shares.partitions().get(&key).cloned();
-            known.filter(|known| known.partition.holds(self))
-        };
+        let known = || self.shares.partitions.get(&key).filter(|known| known.partition.holds(self));
         if let Some(known) = known() {
             return Ok(known);
         }
@@ -99,7 +96,7 @@ impl Queues {
             return Ok(known);
         }
         let opened = SharePartition::open(self, key.clone(), partition, settings).await?;
-        self.shares.partitions().insert(key, opened.clone());
+        self.shares.partitions.change(|partitions| partitions.insert(key, opened.clone()));
         opened.write_dead_letters(self); // those that the last leader could not write
         Ok(opened)
     }

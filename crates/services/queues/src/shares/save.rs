@@ -192,7 +192,7 @@ impl SharePartition {
                 }
                 // Another broker leads the partition now, or an administrator has changed the group's offsets.
                 _ => {
-                    service.shares.partitions().retain(|_, known| !std::ptr::eq(&**known, self));
+                    service.shares.partitions.remove_if(|_, known| std::ptr::eq(&**known, self));
                     return Err(ErrorCode::NotLeaderOrFollower);
                 }
             }

@@ -1,9 +1,9 @@
 //! Share sessions: remember which partitions each member reads, so that a request only has to list the changes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{ErrorCode, PartitionId};
+use model::{ErrorCode, Mutex, PartitionId};
+use node::ReadMostly;
 
 /// A member of a share group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +21,7 @@ pub const FINAL_EPOCH: i32 = -1;
 
 /// The open sessions of a broker.
 #[derive(Default)]
-pub(super) struct Sessions(BTreeMap<Member, Session>);
+pub(super) struct Sessions(ReadMostly<Member, Arc<Mutex<Session>>>);
 
 struct Session {
     /// The epoch that the next request must have.
@@ -34,12 +34,12 @@ struct Session {
 
 impl Sessions {
     pub(super) fn count(&self) -> usize {
-        self.0.len()
+        self.0.snapshot().len()
     }
 
     /// Begins a session, or continues with one, and returns its partitions. `max_sessions` limits the number of sessions.
     pub(super) fn request(
-        &mut self,
+        &self,
         member: &Member,
         connection: u64,
         epoch: i32,
@@ -48,14 +48,17 @@ impl Sessions {
         max_sessions: usize,
     ) -> Result<Vec<PartitionId>, ErrorCode> {
         if epoch == INITIAL_EPOCH {
-            if self.0.len() >= max_sessions && !self.0.contains_key(member) {
-                return Err(ErrorCode::ShareSessionLimitReached);
-            }
             let session = Session { epoch: INITIAL_EPOCH + 1, connection, partitions: added.to_vec() };
-            self.0.insert(member.clone(), session);
-            return Ok(added.to_vec());
+            return self.0.change(|sessions| {
+                if sessions.len() >= max_sessions && !sessions.contains_key(member) {
+                    return Err(ErrorCode::ShareSessionLimitReached);
+                }
+                sessions.insert(member.clone(), Arc::new(Mutex::new(session)));
+                Ok(added.to_vec())
+            });
         }
-        let session = self.0.get_mut(member).ok_or(ErrorCode::ShareSessionNotFound)?;
+        let session = self.0.get(member).ok_or(ErrorCode::ShareSessionNotFound)?;
+        let mut session = session.lock();
         if epoch != FINAL_EPOCH {
             if epoch != session.epoch {
                 return Err(ErrorCode::InvalidShareSessionEpoch);
@@ -72,16 +75,14 @@ impl Sessions {
         Ok(partitions)
     }
 
-    pub(super) fn close(&mut self, member: &Member) {
-        self.0.remove(member);
+    pub(super) fn close(&self, member: &Member) {
+        self.0.change(|sessions| sessions.remove(member));
     }
 
     /// Closes the sessions of a connection, and returns their members.
-    pub(super) fn close_connection(&mut self, connection: u64) -> Vec<Member> {
-        let ended = self.0.iter().filter(|(_, session)| session.connection == connection);
-        let ended: Vec<Member> = ended.map(|(member, _)| member.clone()).collect();
-        ended.iter().for_each(|member| self.close(member));
-        ended
+    pub(super) fn close_connection(&self, connection: u64) -> Vec<Member> {
+        let ended = self.0.remove_if(|_, session| session.lock().connection == connection);
+        ended.into_iter().map(|(member, _)| member).collect()
     }
 }
 
@@ -97,9 +98,9 @@ mod tests {
 
     #[test]
     fn a_session_remembers_its_partitions_and_rejects_a_request_that_comes_twice() {
-        let mut sessions = Sessions::default();
+        let sessions = Sessions::default();
         let member = Member { group: "g".into(), id: "m".into() };
-        let mut ask = |epoch, added: &[PartitionId], forgotten: &[PartitionId]| {
+        let ask = |epoch, added: &[PartitionId], forgotten: &[PartitionId]| {
             sessions.request(&member, 1, epoch, added, forgotten, 1)
         };
         assert_eq!(ask(1, &[], &[]), Err(ErrorCode::ShareSessionNotFound));
@@ -109,6 +110,6 @@ mod tests {
         assert_eq!(ask(2, &[], &[]), Ok(vec![partition(2), partition(1)]), "the others come first in turn");
         let other = Member { group: "g".into(), id: "other".into() };
         assert_eq!(sessions.request(&other, 1, 0, &[], &[], 1), Err(ErrorCode::ShareSessionLimitReached));
-        assert!(sessions.close_connection(1) == [member] && sessions.0.is_empty());
+        assert!(sessions.close_connection(1) == [member] && sessions.count() == 0);
     }
 }

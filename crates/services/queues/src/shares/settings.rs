@@ -1,6 +1,5 @@
 //! The settings of a share group: its own, or the broker's defaults.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::{
@@ -8,8 +7,7 @@ use config::{
     parse_iso_8601_ms,
 };
 use controller::{ClusterImage, QUEUE_VERSION, Resource, SHARE_VERSION, Settings};
-use model::RwLock;
-use node::Node;
+use node::{Node, ReadMostly};
 use share::{Order, Pause, ShareLimits};
 
 /// The level of `share.version` with dead letters, retry pauses and delays. Brokers of earlier versions can't read the
@@ -71,32 +69,29 @@ const MAX_CACHED: usize = 1_000;
 
 /// A cache of group settings. It is valid until the cluster image or the broker's configuration changes.
 #[derive(Default)]
-pub(super) struct CachedSettings {
-    /// The image version and the configuration from which the cached settings were computed.
-    of: Option<(u64, Arc<BrokerConfig>)>,
-    groups: BTreeMap<Box<str>, Arc<ShareSettings>>,
-}
+pub(super) struct CachedSettings(ReadMostly<Box<str>, Cached>);
+
+/// A group's settings, with the image version and the configuration from which they were computed.
+type Cached = (u64, Arc<BrokerConfig>, Arc<ShareSettings>);
 
 impl CachedSettings {
     /// Returns the settings of a group. Each request needs them, so they are cached.
-    pub(super) fn get(cache: &RwLock<Self>, node: &Node, group: &str) -> Arc<ShareSettings> {
-        let image = node.image();
-        let config = node.config();
-        let known = Some(cache.read()).filter(|cached| cached.is_of(&image, &config));
-        if let Some(settings) = known.and_then(|cached| cached.groups.get(group).cloned()) {
+    pub(super) fn get(&self, node: &Node, group: &str) -> Arc<ShareSettings> {
+        let (image, config) = (node.image(), node.config());
+        if let Some((version, of, settings)) = self.0.get(group)
+            && version == image.version()
+            && Arc::ptr_eq(&of, &config)
+        {
             return settings;
         }
         let settings = Arc::new(ShareSettings::read(&image, &config, group));
-        let mut cached = cache.write();
-        if !cached.is_of(&image, &config) || cached.groups.len() >= MAX_CACHED {
-            *cached = CachedSettings { of: Some((image.version(), config)), groups: BTreeMap::new() };
-        }
-        cached.groups.insert(group.into(), settings.clone());
+        self.0.change(|groups| {
+            if groups.len() >= MAX_CACHED {
+                groups.clear();
+            }
+            groups.insert(group.into(), (image.version(), config, settings.clone()));
+        });
         settings
-    }
-
-    fn is_of(&self, image: &ClusterImage, config: &Arc<BrokerConfig>) -> bool {
-        self.of.as_ref().is_some_and(|(version, known)| *version == image.version() && Arc::ptr_eq(known, config))
     }
 }
 

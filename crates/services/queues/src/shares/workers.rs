@@ -1,10 +1,10 @@
 //! The clients behind the members of share groups, so that operators can see which client holds a record.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 use amqp_routing::Name;
-use model::Mutex;
+use node::ReadMostly;
 use serde::{Deserialize, Serialize};
 
 use crate::shares::sessions::Member;
@@ -45,23 +45,24 @@ pub struct SessionConsumer {
 
 /// The clients of members that have got records.
 #[derive(Default)]
-pub(super) struct Workers(Mutex<BTreeMap<Member, Worker>>);
+pub(super) struct Workers(ReadMostly<Member, Arc<Worker>>);
 
 impl Workers {
     pub(super) fn note(&self, member: &Member, worker: &Worker) {
-        let mut known = self.0.lock();
-        if known.get(member).unwrap_or(&Worker::default()) == worker {
+        if *self.0.get(member).as_deref().unwrap_or(&Worker::default()) == *worker {
             return;
         }
-        if known.len() >= MAX_KNOWN && !known.contains_key(member) {
-            known.clear();
-        }
-        known.insert(member.clone(), worker.clone());
+        self.0.change(|known| {
+            if known.len() >= MAX_KNOWN && !known.contains_key(member) {
+                known.clear();
+            }
+            known.insert(member.clone(), Arc::new(worker.clone()));
+        });
     }
 
     /// Returns the client of a member. If the client is unknown, its id and host are empty.
     pub(super) fn get(&self, member: &Member) -> Worker {
-        self.0.lock().get(member).cloned().unwrap_or_default()
+        self.0.get(member).as_deref().cloned().unwrap_or_default()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Writes full write buffers to their segments on another thread, so that appends need not wait for the files.
+//! Writes full write buffers to their segments on other threads, so that appends need not wait for the files.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock, Weak};

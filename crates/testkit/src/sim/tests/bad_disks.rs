@@ -336,8 +336,17 @@ fn a_broker_that_cannot_read_its_segments_lets_the_others_lead_until_it_can() {
         let (topic, begun) = (client.topic("orders").await.unwrap(), Instant::now());
         assert_eq!(client.fetch_now(&topic, &[(0, 0)].into()).await.unwrap().len(), 1);
         assert!(begun.elapsed() < heal::FAILOVER_TIMEOUT);
-        sleep(BALANCING_TIME).await;
+        sleep(12 * BALANCING_TIME).await;
         assert_ne!(leader().await, Some(first));
+        assert!(super::operator::status(&context).await.contains("orders-0 can't be read on this broker"));
+        // It is needed for a majority then, and may win the election.
+        for other in context.fleet.nodes().iter().filter(|other| !Arc::ptr_eq(other, node)) {
+            other.down(Down::Kill).await;
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            assert!(leader().await.is_some_and(|leader| leader != first));
+            assert!(start_all(&context, slice::from_ref(other), "again").await);
+            sleep(BALANCING_TIME).await;
+        }
         node.disk().heal();
         let leads = |it: &client::Quorum| it.leader == Some(first);
         until("a leader again", async || client.shards().await.unwrap().iter().any(leads)).await;

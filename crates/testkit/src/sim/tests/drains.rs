@@ -4,11 +4,11 @@ use std::slice;
 use std::time::Duration;
 
 use client::{OffsetAt, Quorum};
-use model::BrokerId;
+use model::{BrokerId, RaftGroupId};
 use tokio::time::{Instant, sleep};
 
-use super::operator::{create, until};
-use super::takeovers::{BALANCING_TIME, cluster_of, make_topic};
+use super::operator::{create, status, until};
+use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context};
 use crate::sim::fault::Down;
 use crate::sim::fleet::client_of;
@@ -128,4 +128,53 @@ fn a_drain_continues_to_another_broker_if_the_disk_of_the_first_breaks() {
             until("drained", async || may_be_deleted(&context).await).await;
         });
     }
+}
+
+/// Starts a cluster in which the broker to drain has records that must be copied as files, and returns their shard.
+async fn with_records_in_files() -> (Context, RaftGroupId) {
+    let context = cluster_of(5).await;
+    let topic = create(&context, "single", 1, 1).await;
+    Admin::new(&context, "admin").reassign(&topic.place(0), Some(vec![DRAINED.0])).await;
+    sleep(BALANCING_TIME).await;
+    for _ in 0..16 {
+        write_to_all(&context, &topic, 256 << 10).await; // more than the journal keeps
+    }
+    sleep(BALANCING_TIME).await;
+    let shard = context.fleet.nodes()[4].broker().unwrap().image().topic("single").unwrap().partitions[0].shard;
+    (context, shard)
+}
+
+#[test]
+fn a_drain_continues_to_another_broker_if_the_first_cannot_create_files() {
+    in_simulated_time(1, async {
+        let (context, shard) = with_records_in_files().await;
+        let nodes = context.fleet.nodes();
+        let member = || nodes[4].broker().unwrap().image().shard(shard).unwrap().members[0];
+        context.fleet.links().slow_down((1..=4).map(|other| (5, other)), Duration::from_millis(80));
+        client_of(&context.fleet).drain_broker(DRAINED, true).await.unwrap();
+        while member() == DRAINED {
+            sleep(Duration::from_millis(1)).await;
+        }
+        let first = member();
+        nodes[first.0 as usize - 1].disk().fail_opens("", u32::MAX);
+        until("named", async || {
+            status(&context).await.contains(&format!("broker {first}: the disk rejects new files"))
+        })
+        .await;
+        until("drained", async || may_be_deleted(&context).await).await;
+    });
+}
+
+#[test]
+fn status_names_the_broker_whose_only_replica_cannot_be_copied() {
+    in_simulated_time(1, async {
+        let (context, _) = with_records_in_files().await;
+        let disk = context.fleet.nodes()[4].disk();
+        disk.fail_reads("topics/single", 0..u64::MAX);
+        client_of(&context.fleet).drain_broker(DRAINED, true).await.unwrap();
+        until("named", async || status(&context).await.contains("the leader sends no usable files")).await;
+        assert!(status(&context).await.contains(": broker 5: "));
+        disk.heal();
+        until("drained", async || may_be_deleted(&context).await).await;
+    });
 }
