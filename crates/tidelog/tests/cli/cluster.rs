@@ -277,6 +277,6 @@ fn a_data_directory_gets_more_shards_on_a_larger_machine() {
     broker.restart_as(&launch(16)).unwrap();
     let at = &broker.address();
     run(at, &["topic", "create", "new"]);
-    assert_eq!(shards(&json(at, &["cluster", "status"])), 8);
+    wait_for(at, "with 8 shards", |status| shards(status) == 8 && status["healthy"] == true);
     assert_eq!(run(at, &["consume", "old", "--from-beginning", "--no-follow"]), "1\n2\n");
 }
