@@ -173,6 +173,7 @@ impl<'a> Repair<'a> {
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
             if self.node.repair_requests.unreadable.lock().insert(*id, offset).is_none() {
                 tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
+                self.node.repair_requests.add(*id, offset); // wakes the task that probes, if the scrub has called
             }
             return false;
         }

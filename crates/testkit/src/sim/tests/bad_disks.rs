@@ -352,3 +352,18 @@ fn a_broker_that_cannot_read_its_segments_lets_the_others_lead_until_it_can() {
         until("a leader again", async || client.shards().await.unwrap().iter().any(leads)).await;
     });
 }
+
+#[test]
+fn a_read_fault_that_only_the_scrub_has_found_is_forgotten_when_it_ends() {
+    in_simulated_time(1, async {
+        let (context, topic) = balanced_cluster(3).await;
+        write_to_all(&context, &topic, 1000).await;
+        sleep(BALANCING_TIME).await;
+        let disk = context.fleet.nodes()[0].disk();
+        let is_named = async || super::operator::status(&context).await.contains("can't be read");
+        disk.fail_reads("topics/orders", 0..u64::MAX);
+        until("named", is_named).await;
+        disk.heal();
+        until("forgotten", async || !is_named().await).await;
+    });
+}
