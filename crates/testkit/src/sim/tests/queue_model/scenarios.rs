@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use disk::Disk;
 use futures::future::join_all;
 use model::BrokerId;
 use security::Permission;
@@ -278,6 +279,8 @@ fn a_partition_that_is_recreated_on_its_former_broker_keeps_its_records() {
         assert_eq!(topic().await.partitions[0].replicas, [home]);
         at.send(Via::Kafka, 2).await.unwrap();
         sleep(90 * SECOND).await; // beyond `file.delete.delay.ms`
+        let directories = node.disk().list("data/topics/jobs".as_ref()).unwrap();
+        assert_eq!(directories.len(), 1, "the earlier one is gone, and only that");
         node.down(Down::Stop).await;
         assert!(start_all(&player.context, std::slice::from_ref(&node), "again").await);
         assert_eq!(at.receive(Via::Cli, 20, Verdict::Accept).await.unwrap(), Some(2));
