@@ -280,7 +280,9 @@ async fn read_to_end(fetcher: &mut Fetcher, place: &SimPartition) -> Result<(), 
     fetcher.assign([(place.clone(), start)]);
     let (mut reached, mut deadline) = (start, Instant::now() + RECOVERY_TIMEOUT);
     while reached < end {
-        if timeout_at(deadline, fetcher.poll(0)).await?.records == 0 {
+        let polled = timeout_at(deadline, fetcher.poll(0)).await?;
+        timeout_at(deadline, fetcher.skip_deleted_records(&polled)).await?; // beside a bad disk, other clients still delete
+        if polled.records == 0 {
             timeout_at(deadline, sleep(Duration::from_millis(100))).await?;
         }
         if let Some((_, position)) = fetcher.positions().into_iter().find(|(_, position)| *position > reached) {
