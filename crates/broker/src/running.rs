@@ -58,10 +58,7 @@ impl Running {
         };
         let workers = match port {
             None => Workers::together(env.executor.clone(), &config).await,
-            Some(_) => {
-                Workers::in_cluster(env.executor.clone(), node::Memory::new(&config, env.memory_limit).stage_threads)
-                    .await
-            }
+            Some(_) => Workers::in_cluster(&env, &config).await,
         };
         let mut running = Running::open(config, env, workers, listeners, port).await?;
         let threads = ClientThreads::start(&running.broker).await;
@@ -101,10 +98,7 @@ impl Running {
         let port = cluster.map(|(cluster, incoming)| Port::from_channel(cluster, incoming));
         let workers = match port {
             None => Workers::apart(env.executor.clone()),
-            Some(_) => {
-                Workers::in_cluster(env.executor.clone(), node::Memory::new(&config, env.memory_limit).stage_threads)
-                    .await
-            }
+            Some(_) => Workers::in_cluster(&env, &config).await,
         };
         Running::open(config, env, workers, listeners, port).await
     }

@@ -46,10 +46,11 @@ impl List {
         let mut table = Table::new("queues", &headings[..columns]).columns_in_pipe(7);
         for queue in &queues {
             let status = queue.summary(&client).await?;
-            let (topic, workers, counts) = match queue {
-                Queue::Share(_) => (status.topics.join(",").into(), status.max_workers.into(), status.counts),
-                Queue::Amqp(queue) => (queue.topic().into(), queue.details["consumers"].clone(), status.counts),
+            let (topic, workers) = match queue {
+                Queue::Share(_) => (status.topics.join(",").into(), status.max_workers.into()),
+                Queue::Amqp(queue) => (queue.topic().into(), queue.details["consumers"].clone()),
             };
+            let counts = status.counts;
             let counts = [counts.ready, counts.in_work, counts.delayed, counts.failed, status.dead_letters];
             let row = [queue.name().into(), topic, workers].into_iter().chain(counts.map(Value::from));
             table.row(row.chain([queue.vhost().into()]).take(columns));

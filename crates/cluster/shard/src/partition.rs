@@ -51,8 +51,8 @@ pub enum MoveState {
     Leaving(u64),
 }
 
-/// Identifies a partition's arrival from another shard, or its recreation. Both fields are part of the name of the partition's directory.
-/// Manifests store the field names.
+/// Identifies a partition's arrival from another shard, or its recreation. Both fields are part of the name of the
+/// partition's directory. Manifests store the field names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Arrival {
     /// This shard.

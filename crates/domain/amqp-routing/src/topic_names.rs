@@ -33,7 +33,14 @@ impl Name {
 
     /// Returns true if a topic name ends like a [suffixed](Self::suffixed_topic_name) one.
     pub fn has_suffix(topic: &str) -> bool {
-        topic.rsplit_once('-').is_some_and(|(_, end)| end.len() + 1 == SUFFIX_LENGTH)
+        topic.rsplit_once('-').is_some_and(|(_, end)| is_checksum(end))
+    }
+
+    /// Returns true if a suffixed topic may be that of a queue whose name begins with this one. The topic's name does not
+    /// show which characters were replaced. If none of this name were, a Kafka topic is more likely.
+    pub fn may_be_prefix_for(&self, topic: &str) -> bool {
+        let readable = self.readable(&topic_prefix(&self.vhost));
+        readable != *self.name && topic.starts_with(&readable)
     }
 
     /// Returns the name of the topic for a queue with this name. In the virtual host `/` that is the name itself, if
@@ -55,11 +62,15 @@ impl Name {
     }
 
     fn with_prefix(&self, prefix: &str) -> TopicName {
-        let legal = |c: char| if c == '.' || is_plain_character(c) { c } else { '-' };
-        let whole = prefix.chars().chain(self.name.chars());
-        let readable: String = whole.map(legal).take(MAX_TOPIC_NAME_LENGTH - SUFFIX_LENGTH).collect();
+        let readable = self.readable(prefix);
         let checksum = crc32fast::hash(format!("{}\0{}", self.vhost, self.name).as_bytes());
         TopicName::parse(&format!("{readable}-{checksum:08x}")).expect("its characters and its length are legal")
+    }
+
+    /// Returns the part of a topic name that comes before the suffix.
+    fn readable(&self, prefix: &str) -> String {
+        let legal = |c: char| if c == '.' || is_plain_character(c) { c } else { '-' };
+        prefix.chars().chain(self.name.chars()).map(legal).take(MAX_TOPIC_NAME_LENGTH - SUFFIX_LENGTH).collect()
     }
 }
 
@@ -79,9 +90,12 @@ pub fn topic_prefix(vhost: &str) -> String {
 
 /// Returns true if a virtual host can be its own prefix.
 fn is_plain(vhost: &str) -> bool {
-    let is_checksum = |end: &str| end.len() == 8 && end.chars().all(|c| c.is_ascii_hexdigit());
     let looks_generated = vhost.rsplit_once("--").is_some_and(|(_, end)| is_checksum(end));
     vhost.len() <= MAX_VHOST_LENGTH && vhost.chars().all(is_plain_character) && !looks_generated
+}
+
+fn is_checksum(text: &str) -> bool {
+    text.len() + 1 == SUFFIX_LENGTH && text.chars().all(|c| c.is_ascii_hexdigit())
 }
 
 fn is_plain_character(c: char) -> bool {

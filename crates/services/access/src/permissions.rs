@@ -4,11 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use amqp_routing::Name;
-use config::{QUEUE_OWNER, own_topic_name};
+use config::own_topic_name;
 use controller::ClusterImage;
 use model::ErrorCode;
 use node::is_queue;
-use security::{ANONYMOUS, CLUSTER, Operation, Requester, ResourceType, Verdict};
+use security::{ANONYMOUS, CLUSTER, Operation, Pattern, Requester, ResourceType, Verdict};
 
 use crate::peer::Peer;
 use crate::service::AccessControl;
@@ -83,9 +83,12 @@ impl Permissions<'_> {
         }
         let decide = |name| self.image.acls().decide(&self.requester, operation, resource, name);
         let queue = if resource == ResourceType::Topic { self.queue_of(name) } else { None };
-        if queue.is_some_and(|queue| self.is_denied(operation, name) || self.denies_queue(operation, queue))
-            || self.denies_part_of_queue(operation, resource, name)
-        {
+        let is_denied = match queue {
+            Some(queue) => self.is_denied(operation, name) || self.denies_queue(operation, queue),
+            None if resource == ResourceType::Topic && self.denies_missing_queue(operation, name) => true,
+            None => self.denies_part_of_queue(operation, resource, name),
+        };
+        if is_denied {
             return false;
         }
         match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
@@ -103,6 +106,21 @@ impl Permissions<'_> {
         Some(&self.image.topology().queue_of_topic(self.image.topic(topic)?.id)?.name)
     }
 
+    /// Returns true if a deny ACL covers a queue that would take over this topic. An idle list is missing most of the time.
+    fn denies_missing_queue(&self, operation: Operation, topic: &str) -> bool {
+        let may_own = |(pattern, name): (Pattern, &str)| {
+            let name = Name::from_path(name).unwrap_or_else(|| Name::in_default_vhost(name));
+            match pattern {
+                Pattern::Literal => name.suffixed_topic_name().as_str() == topic,
+                Pattern::Prefixed => name.may_be_prefix_for(topic),
+            }
+        };
+        let acls = self.image.acls();
+        acls.has_denials()
+            && Name::has_suffix(topic)
+            && acls.denied_names(&self.requester, operation, ResourceType::Topic).any(may_own)
+    }
+
     /// Returns true if a deny ACL for a queue from `tidelog queue create` covers one of its parts: the topic for its workers,
     /// its group, or a change of its own topic. A viewer may read that topic, but not the queue.
     fn denies_part_of_queue(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
@@ -110,7 +128,7 @@ impl Permissions<'_> {
         if !acls.has_denials() {
             return false;
         }
-        let owner_of = |topic: &str| Some(self.image.topic(topic)?.configs.get(QUEUE_OWNER)?.as_str());
+        let owner_of = |topic: &str| self.image.topic(topic)?.queue_owner();
         let only_looks = matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         let queue = match resource {
             ResourceType::Topic | ResourceType::Group if self.image.topic(name).is_some_and(|it| is_queue(it)) => {

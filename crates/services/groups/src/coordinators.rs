@@ -146,6 +146,18 @@ impl Groups {
         state.consult(self, |groups, context| groups.readers(context.store, topics)).ok_or(ErrorCode::NotCoordinator)
     }
 
+    /// Returns the [subscriptions](coordinator::Groups::subscriptions) in one partition of `__consumer_offsets`.
+    pub fn subscriptions(
+        self: &Arc<Self>,
+        partition: PartitionId,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeSet<(String, String)>, ErrorCode> {
+        let state = self.coordinator(partition)?.state;
+        state
+            .consult(self, |groups, context| groups.subscriptions(context.store, &is_wanted))
+            .ok_or(ErrorCode::NotCoordinator)
+    }
+
     /// Starts the coordinators of all partitions that this broker leads, so that members' sessions expire even if no
     /// request arrives. Forgets those that have ended.
     pub(crate) fn start_coordinators(self: &Arc<Self>) {

@@ -1,7 +1,7 @@
 //! Finds the topics of queues, and the queues that use a topic.
 
 use amqp_routing::{Name, Storage};
-use config::{DEAD_LETTERS_SETTING, QUEUE_OWNER};
+use config::DEAD_LETTERS_SETTING;
 use controller::{ClusterImage, Resource, TopicImage};
 use node::is_queue;
 
@@ -40,12 +40,12 @@ pub(crate) fn own_topic_of<'a>(image: &'a ClusterImage, queue: &TopicImage) -> O
 /// Returns the name of the queue for which `tidelog queue create` has created a topic. If only the topic for its workers was
 /// deleted, its group still has settings, and the same command resumes the queue.
 pub(crate) fn owner_of<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Option<&'a str> {
-    let name = topic.configs.get(QUEUE_OWNER)?;
+    let name = topic.queue_owner()?;
     let is_owner = match image.topic(name).and_then(|queue| queue.queue_source()) {
         Some(source) => source == topic.name.as_str(),
-        None => image.settings(&Resource::Group(name.clone())).is_some_and(|settings| !settings.is_empty()),
+        None => image.settings(&Resource::Group(name.to_owned())).is_some_and(|settings| !settings.is_empty()),
     };
-    is_owner.then_some(name.as_str())
+    is_owner.then_some(name)
 }
 
 /// Returns the topic that was created for a queue of any kind.

@@ -28,5 +28,6 @@ mod sweep;
 pub use complete::EndInShard;
 pub use enlist::EnlistRequest;
 pub use open::{HasOpenRequest, ManualMarker};
+pub use producers::reserve_producer_ids;
 pub use service::Transactions;
 pub use sweep::sweep_transactions;

@@ -2,6 +2,7 @@
 //! waits for the backup if it changes something. Adding to a transaction needs neither, because its end does both.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::Client;
 use backup_sync::Confirmed;
@@ -17,6 +18,23 @@ use crate::service::Transactions;
 
 /// The `transaction.version` of clients that add partitions themselves, and keep their epoch after a transaction.
 const FIRST_VERSION: i16 = 0;
+
+/// The interval at which a broker checks that it has enough producer ids.
+const RESERVE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Keeps producer ids in reserve until the broker stops, so that new producers can start while the controller has no majority.
+pub async fn reserve_producer_ids(service: Arc<Transactions>) {
+    loop {
+        tokio::select! {
+            biased;
+            () = service.stop.requested() => return,
+            _ = service.controller.reserve_producer_ids() => {} // the next round tries again
+        }
+        if !service.tick(RESERVE_INTERVAL).await {
+            return;
+        }
+    }
+}
 
 impl Transactions {
     /// Returns a new id for a producer without transactions. It waits for the backup, because a restored broker must not

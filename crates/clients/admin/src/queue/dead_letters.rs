@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use client::{Client, ClientError, Committed, OffsetAt, Resource, TopicPartition};
+use client::{Client, ClientError, Committed, OffsetAt, Resource, Topic, TopicPartition};
 use config::{DEAD_LETTER_TOPIC, DEAD_LETTERS_SETTING, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
@@ -134,11 +134,21 @@ pub async fn dead_letters_left(
     queue: &str,
     topic: &str,
 ) -> Result<BTreeMap<TopicPartition, PendingDeadLetters>, ClientError> {
+    pending_in(client, queue, &client.topic(topic).await?).await
+}
+
+async fn pending_in(
+    client: &Client,
+    queue: &str,
+    topic: &Topic,
+) -> Result<BTreeMap<TopicPartition, PendingDeadLetters>, ClientError> {
     let committed = client.committed_with_metadata(&redrive_group(queue)).await?;
-    let starts = offsets_at(client, topic, OffsetAt::Start).await?;
-    let ends = offsets_at(client, topic, OffsetAt::End).await?;
-    let pending = starts.into_iter().map(|(partition, start)| {
-        let end = ends.get(&partition).copied().unwrap_or(start);
+    let all = topic.choose(&[])?;
+    let starts = client.list_offsets(topic, &all, OffsetAt::Start).await?;
+    let ends = client.list_offsets(topic, &all, OffsetAt::End).await?;
+    let pending = starts.into_iter().map(|(index, start)| {
+        let end = ends.get(&index).copied().unwrap_or(start);
+        let partition = (topic.name.clone(), index);
         let pending = PendingDeadLetters::of(start, end, committed.get(&partition));
         (partition, pending)
     });
@@ -151,13 +161,14 @@ pub async fn dead_letters_left(
 /// # Errors
 /// Returns the cluster's error.
 pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str) -> Result<i64, ClientError> {
+    let found = client.topic(topic).await?;
     // A list of queues would wait for the client's whole timeout at each of them.
-    if client.topic(topic).await?.partitions.iter().any(|partition| partition.leader.is_none()) {
+    if found.partitions.iter().any(|partition| partition.leader.is_none()) {
         return Err(ClientError::Invalid(format!(
             "a partition of {topic} has no leader: see `tidelog cluster status`"
         )));
     }
-    Ok(dead_letters_left(client, queue, topic).await?.values().map(PendingDeadLetters::count).sum())
+    Ok(pending_in(client, queue, &found).await?.values().map(PendingDeadLetters::count).sum())
 }
 
 /// Excludes all current dead letters from future redrives. They stay in the dead-letter topic.

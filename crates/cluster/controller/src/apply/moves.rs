@@ -1,14 +1,37 @@
 //! Applies the commands about partitions that move between shards. Each partition succeeds or fails independently.
 //! Every replica must get the same result, using only the image and the command.
 
-use model::ErrorCode;
+use std::collections::BTreeMap;
+
+use model::{ErrorCode, PartitionId, TopicId};
 
 use super::{Outcome, Rejection};
 use crate::command::{Arrival, FinishMoves, MovePartitions, PartitionMove};
 use crate::image::{Draft, Move, PartitionImage, TopicImage};
 
 pub(super) fn begin(draft: &mut Draft, command: &MovePartitions, index: u64) -> Outcome {
-    Outcome::PartitionsMoving(command.moves.iter().map(|wish| begin_one(draft, wish, index)).collect())
+    let results: Vec<_> = command.moves.iter().map(|wish| begin_one(draft, wish, index)).collect();
+    let staying =
+        command.moves.iter().zip(&results).filter(|(wish, result)| wish.to == Some(wish.from) && result.is_ok());
+    // With a single broker, the replicas are no choice.
+    if draft.image().brokers().nth(1).is_some() {
+        pin(draft, staying.map(|(wish, _)| wish.partition));
+    }
+    Outcome::PartitionsMoving(results)
+}
+
+/// Pins partitions that exist. Each topic is copied only once.
+fn pin(draft: &mut Draft, partitions: impl Iterator<Item = PartitionId>) {
+    let mut topics: BTreeMap<TopicId, TopicImage> = BTreeMap::new();
+    for id in partitions {
+        let (Some(topic), Ok(index)) = (draft.image().topic_by_id(id.topic), usize::try_from(id.index)) else {
+            continue;
+        };
+        topics.entry(id.topic).or_insert_with(|| TopicImage::clone(topic)).partitions[index].is_pinned = true;
+    }
+    for topic in topics.into_values() {
+        draft.put_topic(topic);
+    }
 }
 
 /// Starts or cancels the move of a partition. If the target is `None` or the partition's own shard, the move in
@@ -48,7 +71,7 @@ fn finish_one(draft: &mut Draft, arrival: &Arrival) -> Result<(), Rejection> {
     let to = moving.ok_or_else(|| no_reassignment("The move was cancelled."))?.to;
     let mut topic = image.topic_by_id(partition.topic).map(|topic| TopicImage::clone(topic)).ok_or_else(unknown)?;
     let index = usize::try_from(partition.index).map_err(|_| unknown())?;
-    *topic.partitions.get_mut(index).ok_or_else(unknown)? = PartitionImage { shard: to, base_epoch };
+    *topic.partitions.get_mut(index).ok_or_else(unknown)? = PartitionImage { base_epoch, ..PartitionImage::new(to) };
     draft.remove_move(partition);
     draft.put_topic(topic);
     Ok(())

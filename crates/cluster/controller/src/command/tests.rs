@@ -22,7 +22,10 @@ fn golden() -> Vec<(Command, &'static [u8])> {
     let cluster = Some(HostPort { host: "node-1".into(), port: 9093 });
     let of_a_cluster = Registration { cluster, shards: Some(4), ..Registration::new(id, directory) };
     let levels = [("metadata.version".to_owned(), 33)].into();
-    let partitions = vec![PartitionImage::new(RaftGroupId(1)), PartitionImage { shard: RaftGroupId(2), base_epoch: 4 }];
+    let partitions = vec![
+        PartitionImage::new(RaftGroupId(1)),
+        PartitionImage { shard: RaftGroupId(2), base_epoch: 4, is_pinned: false },
+    ];
     let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
     let new_topic = NewTopic { id: topic, name: TopicName::parse("orders").unwrap(), partitions, configs };
     let expected = Some(Precondition { value: None });

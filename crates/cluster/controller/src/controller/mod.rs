@@ -6,13 +6,13 @@ mod losses;
 mod mirrors;
 mod moves;
 mod plans;
+mod producer_ids;
 mod replica;
 mod submit;
 mod topics;
 mod topology;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,13 +22,13 @@ use journal::Journal;
 use model::{BrokerId, ErrorCode, Executor, RaftGroupId, Random};
 use raft::{Group, MemberId, Status};
 use security::{Acl, DelegationToken};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::apply::{Outcome, Rejection};
 use crate::command::{
-    AllocateBrokerId, AllocateProducerIds, Bootstrap, ChangeAcls, ChangeQuotas, ChangeTokens, ChangeUsers, Command,
-    QuotaChange, Registration, SetSettings, SettingsChange, UserChange,
+    AllocateBrokerId, Bootstrap, ChangeAcls, ChangeQuotas, ChangeTokens, ChangeUsers, Command, QuotaChange,
+    Registration, SetSettings, SettingsChange, UserChange,
 };
 use crate::error::{ControllerError, SubmitError};
 use crate::forward::{Alone, Forward};
@@ -36,15 +36,13 @@ use crate::fsm::{Machine, Published};
 use crate::image::ClusterImage;
 use crate::shard_health::ShardHealth;
 
+use producer_ids::ProducerIds;
 use replica::Replica;
 
 pub use losses::LostPartition;
 pub use mirrors::MirroredSpec;
 pub use moves::Reassignment;
 pub use topics::TopicResult;
-
-/// The number of producer ids that a broker allocates at a time, as in Kafka.
-const PRODUCER_ID_BLOCK: u32 = 1000;
 
 /// The configuration of a controller.
 #[derive(Clone, Debug)]
@@ -105,8 +103,7 @@ struct Inner {
     random: Arc<dyn Random>,
     published: Arc<Published>,
     replica: Replica,
-    /// The unused ids of this broker's block.
-    producer_ids: Mutex<Range<i64>>,
+    producer_ids: ProducerIds,
     /// The incarnation of each broker that has registered while this one led.
     registered: model::Mutex<BTreeMap<BrokerId, u64>>,
 }
@@ -117,7 +114,7 @@ impl Controller {
     pub async fn start(config: Config, dir: &Path, environment: Environment) -> Result<Self, ControllerError> {
         let random = environment.random.clone();
         let (replica, published) = Replica::start(config.raft.clone(), dir, environment).await?;
-        let producer_ids = Mutex::new(0..0);
+        let producer_ids = ProducerIds::default();
         let inner = Inner { config, random, published, replica, producer_ids, registered: model::Mutex::default() };
         Ok(Controller { inner: Arc::new(inner) })
     }
@@ -229,23 +226,6 @@ impl Controller {
     pub async fn allocate_broker_id(&self) -> Result<BrokerId, SubmitError> {
         match self.submit(Command::AllocateBrokerId(AllocateBrokerId {})).await? {
             Outcome::BrokerId(id) => Ok(id),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    /// Returns a producer id that is never reused. Ids come from a block that was allocated durably beforehand. The
-    /// unused rest of the block is lost when the process exits.
-    pub async fn allocate_producer_id(&self) -> Result<i64, SubmitError> {
-        let mut block = self.inner.producer_ids.lock().await;
-        if let Some(id) = block.next() {
-            return Ok(id);
-        }
-        let command = AllocateProducerIds { broker: self.inner.config.raft.me.broker(), count: PRODUCER_ID_BLOCK };
-        match self.submit(Command::AllocateProducerIds(command)).await? {
-            Outcome::ProducerIds(Range { start, end }) => {
-                *block = start + 1..end;
-                Ok(start)
-            }
             other => Err(unexpected(&other)),
         }
     }

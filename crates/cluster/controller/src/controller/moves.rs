@@ -1,6 +1,6 @@
 //! AlterPartitionReassignments: moves partitions to the requested replicas. Each partition goes to a shard with exactly
 //! these members. The shard is *pinned*, which means that balancing leaves it alone. A partition whose current shard
-//! already has these members does not move.
+//! already has these members is not copied, but [pinned](crate::PartitionImage::is_pinned) where it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -172,6 +172,11 @@ impl ClusterImage {
         self.shards().filter(is_empty).map(|shard| shard.id).collect()
     }
 
+    /// Returns the shards with a [pinned](PartitionImage::is_pinned) partition. Visits all partitions.
+    pub(crate) fn shards_of_pinned_partitions(&self) -> BTreeSet<RaftGroupId> {
+        self.topics().flat_map(|topic| &topic.partitions).filter(|it| it.is_pinned).map(|it| it.shard).collect()
+    }
+
     /// Returns true if `group` is a shard that was removed. Returns false for a shard that is newer than this image,
     /// which is recognizable because ids are assigned in ascending order and never reused.
     pub fn is_removed(&self, group: RaftGroupId) -> bool {

@@ -135,6 +135,11 @@ impl TopicImage {
         self.configs.get(config::QUEUE_SOURCE).map(String::as_str).filter(|source| !source.is_empty())
     }
 
+    /// Returns the name of the queue for which `tidelog queue create` has created the topic. That queue may be gone.
+    pub fn queue_owner(&self) -> Option<&str> {
+        self.configs.get(config::QUEUE_OWNER).map(String::as_str)
+    }
+
     /// Returns the topic's tie to its mirror, as long as the topic is read-only.
     pub fn mirrored(&self) -> Option<&MirroredTopic> {
         self.mirror.as_ref().filter(|mirrored| mirrored.state != TopicState::Promoted)
@@ -169,6 +174,9 @@ pub struct PartitionImage {
     /// The partition's leader epoch in the shard's first term. A move to another shard raises it.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub base_epoch: i32,
+    /// True if an operator has chosen the replicas that the partition had already. Balancing then leaves its shard alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pinned: bool,
 }
 
 /// The move of a partition to another shard. The records are copied to the target first, and the partition stays in its
@@ -184,7 +192,7 @@ pub struct Move {
 impl PartitionImage {
     /// Creates a new partition in a shard.
     pub fn new(shard: RaftGroupId) -> Self {
-        PartitionImage { shard, base_epoch: 0 }
+        PartitionImage { shard, base_epoch: 0, is_pinned: false }
     }
 
     /// Returns the partition's leader epoch while its shard is in `term`.

@@ -1,6 +1,7 @@
 //! Plans shards for new brokers, and balances the load across brokers. Only the leader of the controller's Raft group
 //! plans this, so the rules here may differ between versions.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use model::BrokerId;
@@ -44,11 +45,12 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
     let can_take = |broker: &&BrokerImage| broker.is_available() && !known.impaired.contains(&broker.id);
     let available: Vec<&BrokerImage> = image.brokers().map(AsRef::as_ref).filter(can_take).collect();
     let mut shards: Vec<MembersChange> = Vec::new();
+    let with_pins = LazyCell::new(|| image.shards_of_pinned_partitions());
     while shards.len() < policy.moves {
         let movable = usable().filter(|shard| !shard.pinned);
         let free = movable.filter(|shard| !shards.iter().any(|change| change.shard == shard.id));
         let balance = Balance::new(image, &available, &loads);
-        let steps = free.flat_map(|shard| balance.steps(shard));
+        let steps = free.flat_map(|shard| balance.steps(shard)).filter(|(_, shard, _)| !with_pins.contains(&shard.id));
         let best = steps.min_by_key(|(change, shard, to)| (*change, shard.id, to.clone()));
         let Some((_, shard, to)) = best else { break };
         loads.change(&shard.members, &to, weight(shard));

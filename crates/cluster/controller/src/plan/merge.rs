@@ -15,7 +15,7 @@ const MAX_MOVES: usize = 16;
 
 /// Moves partitions out of one shard, if more shards of its replication factor are in use than `max_shards` allows.
 /// Plans nothing while a broker is offline, or while another move or membership change is in progress. Pinned shards
-/// are left alone.
+/// and partitions are left alone.
 pub fn merges(image: &ClusterImage, known: &Known, policy: &Policy) -> Option<MovePartitions> {
     let is_stable = image.brokers().all(|broker| broker.is_available())
         && image.moves().next().is_none()
@@ -29,7 +29,11 @@ pub fn merges(image: &ClusterImage, known: &Known, policy: &Policy) -> Option<Mo
     }
     let limit = max_shards(image.brokers().map(AsRef::as_ref), policy.shards_per_broker);
     let shards = by_factor.into_values().find(|shards| shards.len() > limit)?;
-    let from = shards.iter().min_by_key(|shard| (shard.partitions, shard.id))?;
+    let with_pins = image.shards_of_pinned_partitions();
+    let from = shards
+        .iter()
+        .filter(|shard| !with_pins.contains(&shard.id))
+        .min_by_key(|shard| (shard.partitions, shard.id))?;
     let members = |shard: &ShardImage| -> BTreeSet<BrokerId> { shard.members.iter().copied().collect() };
     // Prefer a target shard with the same brokers, and then one with the same preferred leader.
     let distance = |to: &ShardImage| (members(from).difference(&members(to)).count(), from.members[0] != to.members[0]);

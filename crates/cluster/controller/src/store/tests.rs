@@ -54,7 +54,10 @@ fn sample() -> Draft {
     let directory = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
     let broker = Registration { rack: Some("r1".into()), listeners, ..Registration::new(BrokerId(1), directory) };
     let features = [("metadata.version".to_owned(), 33)].into();
-    let partitions = vec![PartitionImage::new(RaftGroupId(1)), PartitionImage { shard: RaftGroupId(1), base_epoch: 4 }];
+    let partitions = vec![
+        PartitionImage::new(RaftGroupId(1)),
+        PartitionImage { shard: RaftGroupId(1), base_epoch: 4, is_pinned: false },
+    ];
     let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
     let topic =
         NewTopic { id: TopicId(Uuid::from_u128(1)), name: TopicName::parse("orders").unwrap(), partitions, configs };

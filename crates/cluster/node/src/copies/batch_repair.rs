@@ -19,7 +19,7 @@ use model::{BrokerId, PartitionId, RaftGroupId};
 use peer::Message;
 use serde::{Deserialize, Serialize};
 use shard::{Partition, Shard};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
@@ -68,15 +68,8 @@ pub(crate) async fn run(node: Arc<Node>) {
 
 async fn repair_requested(node: &Arc<Node>) {
     let mut left_alone: BTreeMap<(PartitionId, i64), Instant> = BTreeMap::new();
-    let mut next_probe = Instant::now();
     loop {
-        if node.repair_requests.unreadable.lock().is_empty() {
-            node.repair_requests.added().await;
-        } else if timeout_at(next_probe, node.repair_requests.added()).await.is_err() || next_probe <= Instant::now() {
-            let began = Instant::now();
-            probe_unreadable(node).await;
-            next_probe = Instant::now() + pause_after(began);
-        }
+        node.repair_requests.added().await;
         left_alone.retain(|_, since| since.elapsed() < MAX_BACKOFF);
         for (id, offset) in node.repair_requests.take() {
             let Some(repair) = Repair::of(node, id) else { continue };
@@ -93,20 +86,7 @@ async fn repair_requested(node: &Arc<Node>) {
     }
 }
 
-/// Forgets the segments that can be scanned again, or are gone. The broker leads nothing meanwhile, so no consumer finds out.
-async fn probe_unreadable(node: &Arc<Node>) {
-    let unreadable = node.repair_requests.unreadable.lock().clone();
-    for (id, offset) in unreadable {
-        if let Some(repair) = Repair::of(node, id)
-            && repair.at_offset(offset, PartitionLog::fence_corruption).await.is_err()
-        {
-            continue;
-        }
-        node.repair_requests.unreadable.lock().remove(&id);
-        node.repair_requests.add(id, offset); // for the holes that the scan may have fenced
-    }
-}
-
+/// A broker with unrepaired records leads nothing, so no consumer would find out that the fault has ended.
 async fn retry_unrepaired(node: &Arc<Node>) {
     let mut pause = MIN_BACKOFF;
     loop {
@@ -119,19 +99,14 @@ async fn retry_unrepaired(node: &Arc<Node>) {
                 None => node.repair_requests.set_state(id, RepairState::Repaired(Instant::now())),
             }
         }
-        pause = pause_after(began);
+        pause = (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF);
     }
-}
-
-/// Returns the pause after an attempt that has begun at this time.
-fn pause_after(began: Instant) -> Duration {
-    (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF)
 }
 
 impl Node {
     /// Returns a problem if a segment can't be read at all.
     pub fn unreadable_segments(&self) -> Option<Problem> {
-        let id = *self.repair_requests.unreadable.lock().first_key_value()?.0;
+        let id = self.repair_requests.first_unreadable()?;
         let name = format!("{}-{}", self.image().topic_by_id(id.topic)?.name, id.index);
         let hint = "its log names the file: make that readable again, or replace the disk";
         Some(Problem::limited(format!("{name} can't be read on this broker, nor repaired"), hint))
@@ -171,10 +146,10 @@ impl<'a> Repair<'a> {
         let Err(reason) = self.repair_segment(offset).await else { return true };
         let Partition { topic, id, log, .. } = &*self.partition;
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
-            if self.node.repair_requests.unreadable.lock().insert(*id, offset).is_none() {
+            if !matches!(self.node.repair_requests.state(*id), Some(RepairState::Unreadable(..))) {
                 tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
-                self.node.repair_requests.add(*id, offset); // wakes the task that probes, if the scrub has called
             }
+            self.node.repair_requests.set_state(*id, RepairState::Unreadable(offset, error));
             return false;
         }
         self.retry().await;
@@ -208,6 +183,11 @@ impl<'a> Repair<'a> {
 
     /// Tries to repair all fenced holes, and records the result. Scans a segment only after it has changed.
     pub(super) async fn retry(&self) {
+        if let Some(RepairState::Unreadable(offset, _)) = self.node.repair_requests.state(self.partition.id)
+            && self.at_offset(offset, PartitionLog::fence_corruption).await.is_err()
+        {
+            return;
+        }
         let log = &self.partition.log;
         let mut failure = "some batches are still corrupt".to_owned();
         for holes in log.holes().chunk_by(Hole::shares_segment_with) {

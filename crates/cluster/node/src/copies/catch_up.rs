@@ -30,6 +30,9 @@ const GROUP_BYTES: usize = 4;
 /// The error for calls that come while the broker stops.
 const STOPPING: &str = "this broker is being stopped";
 
+/// The kind of error of a request to the leader. No operation on a file has it.
+const REQUEST_FAILED: io::ErrorKind = io::ErrorKind::ConnectionAborted;
+
 /// A voter that has not been caught up for this long is not counted on for commits.
 const MAX_VOTER_LAG_MS: u64 = 2_000;
 
@@ -84,8 +87,7 @@ impl CatchUp for PeerCatchUp {
                 Err(error) => {
                     let cause = match error.kind() {
                         io::ErrorKind::StorageFull => Cause::NoSpace,
-                        io::ErrorKind::InvalidData => Cause::Source,
-                        _ if leader.progress.lock().has_source_failed => Cause::Source,
+                        io::ErrorKind::InvalidData | REQUEST_FAILED => Cause::Source,
                         _ => Cause::OwnDisk,
                     };
                     leader.links.copies.failed(group, cause, error.to_string());
@@ -146,8 +148,7 @@ impl Source for Leader {
         let (links, broker, progress) = (self.links.clone(), self.broker, self.progress.clone());
         Box::pin(async move {
             let reply = links.ask(broker, kinds::CATCH_UP, body.freeze()).await;
-            progress.lock().has_source_failed |= reply.is_err();
-            let reply = reply.map_err(|err| io::Error::other(format!("broker {broker}: {err}")))?;
+            let reply = reply.map_err(|err| io::Error::new(REQUEST_FAILED, format!("broker {broker}: {err}")))?;
             progress.lock().copied_bytes += reply.len() as u64;
             if !progress.lock().is_urgent {
                 links.copy_in.spend(reply.len()).await;

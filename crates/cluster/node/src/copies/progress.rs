@@ -51,8 +51,6 @@ pub(crate) struct Progress {
     pub(crate) total_bytes: u64,
     /// True if the shard can't commit without this replica, so that the copy has no rate limit.
     pub(crate) is_urgent: bool,
-    /// True if a request to the leader has failed.
-    pub(crate) has_source_failed: bool,
 }
 
 /// The copies of this broker.

@@ -21,6 +21,8 @@ pub enum RepairState {
     Repaired(Instant),
     /// Another replica may have an intact copy. The attempt has failed for this reason.
     Failed(String),
+    /// The segment with this offset can't even be scanned, for this reason.
+    Unreadable(i64, String),
     /// No replica has an intact copy of these offsets.
     Lost(Vec<Range<i64>>),
 }
@@ -30,10 +32,9 @@ pub enum RepairState {
 pub struct RepairRequests {
     waiting: Mutex<BTreeMap<PartitionId, i64>>,
     added: Notify,
+    /// At most one for each partition on this broker.
     states: Mutex<BTreeMap<PartitionId, RepairState>>,
     state_set: Notify,
-    /// The partitions with a segment that can't even be scanned, each with an offset in it.
-    pub(super) unreadable: Mutex<BTreeMap<PartitionId, i64>>,
 }
 
 impl RepairRequests {
@@ -69,7 +70,11 @@ impl RepairRequests {
 
     /// Returns true if records are still unreadable after a repair, although another replica may have them.
     pub(crate) fn has_failures(&self) -> bool {
-        !self.unreadable.lock().is_empty() || self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_)))
+        self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_) | RepairState::Unreadable(..)))
+    }
+
+    pub(super) fn first_unreadable(&self) -> Option<PartitionId> {
+        self.states.lock().iter().find(|(_, state)| matches!(state, RepairState::Unreadable(..))).map(|(id, _)| *id)
     }
 
     /// Waits until there are partitions whose last repair has failed, and returns them.

@@ -28,14 +28,9 @@ impl<K: Ord + Clone, V: Clone> ReadMostly<K, V> {
         self.load().get(key).cloned()
     }
 
-    /// Returns the current version for a short use. Unlike a [`snapshot`](Self::snapshot), it changes no reference count.
+    /// Returns the current version, which later changes leave as it is. It usually changes no reference count.
     pub fn load(&self) -> Guard<Arc<OrdMap<K, V>>> {
         self.current.load()
-    }
-
-    /// Returns the current version, which later changes leave as it is.
-    pub fn snapshot(&self) -> Arc<OrdMap<K, V>> {
-        self.current.load_full()
     }
 
     /// Changes the map, after all other changes have ended.
@@ -43,7 +38,9 @@ impl<K: Ord + Clone, V: Clone> ReadMostly<K, V> {
         let _changing = self.changing.lock();
         let mut map = OrdMap::clone(&self.current.load());
         let result = change(&mut map);
-        self.current.store(Arc::new(map));
+        if !map.ptr_eq(&self.current.load()) {
+            self.current.store(Arc::new(map));
+        }
         result
     }
 

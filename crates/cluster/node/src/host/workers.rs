@@ -16,6 +16,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::cores::cores;
+use super::env::Env;
+use super::memory::Memory;
 
 /// The maximum number of cores on which all groups share one thread. With more cores, running the groups in parallel
 /// gains more than the thread wake-ups cost.
@@ -60,9 +62,10 @@ impl Workers {
     }
 
     /// Gives each worker its own thread, and starts the replication threads.
-    pub async fn in_cluster(threads: Arc<dyn Executor>, replication_threads: usize) -> Arc<Self> {
+    pub async fn in_cluster(env: &Env, config: &BrokerConfig) -> Arc<Self> {
+        let threads = env.executor.clone();
         let mut replication = Vec::new();
-        for number in 0..replication_threads {
+        for number in 0..Memory::new(config, env.memory_limit).stage_threads {
             replication.push(SharedThread::start(&*threads, &format!("replication-{number}")).await);
         }
         Arc::new(Workers { threads, shared: None, replication })

@@ -57,9 +57,11 @@ impl Condition {
 
     /// Returns true if the broker's disk has failed or hangs.
     pub(crate) fn is_broken(&self) -> bool {
-        (self.rejects_writes && !self.is_full)
-            || self.fails_copies
-            || Duration::from_millis(self.write_ms) >= STUCK_AFTER
+        (self.rejects_writes && !self.is_full) || self.fails_copies || self.hangs()
+    }
+
+    pub(crate) fn hangs(&self) -> bool {
+        Duration::from_millis(self.write_ms) >= STUCK_AFTER
     }
 }
 

@@ -1,11 +1,12 @@
-//! Finds the Raft groups on this broker whose voters are mostly offline or have lost their disks. Only for these does
-//! `tidelog cluster status` mention `--lost-brokers`, which may lose records: all others recover by themselves.
+//! Finds the Raft groups without a majority. `tidelog cluster status` mentions `--lost-brokers`, which may lose records, only
+//! for those whose voters are mostly offline or have lost their disks: all others recover by themselves.
 
 use std::collections::BTreeSet;
 
-use model::RaftGroupId;
+use model::{BrokerId, RaftGroupId};
 use raft::MemberId;
 
+use crate::leadership::conditions::Condition;
 use crate::node::Node;
 use crate::problem::Problem;
 
@@ -34,5 +35,30 @@ impl Node {
         let hint = "start them with their data directories; if their disks are lost, see `tidelog repair --help` for \
                     --lost-brokers";
         (count > 0).then(|| Problem::limited(what, hint))
+    }
+
+    /// Returns a problem if groups with several members have no majority without disks that hang. Their brokers still answer
+    /// heartbeats, so such a group keeps its leader.
+    pub fn hung_majority(&self) -> Option<Problem> {
+        let (image, hung) = (self.image(), self.links.conditions.brokers(Condition::hangs));
+        let is_blocked = |members: &[BrokerId]| {
+            let missing = members.iter().filter(|id| hung.contains(id) || self.has_lost(**id)).count();
+            members.len() > 1 && members.iter().any(|id| hung.contains(id)) && 2 * missing >= members.len()
+        };
+        let partitions: u32 = image.shards().filter(|it| is_blocked(&it.members)).map(|it| it.partitions).sum();
+        let mut effects = Vec::new();
+        if is_blocked(image.controllers()) {
+            effects.push("the controller can't change the cluster's metadata".to_owned());
+        }
+        if partitions > 0 {
+            effects.push(format!("{partitions} of the partitions can't be written"));
+        }
+        let brokers = hung.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
+        let what = format!(
+            "there is no majority without the disks that hang on brokers ({brokers}), so {}",
+            effects.join(", and ")
+        );
+        let hint = "repair these disks, and start any broker that is offline; the cluster then continues automatically";
+        (!effects.is_empty()).then(|| Problem::limited(what, hint))
     }
 }

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::Inner;
 use super::connector::{HANDSHAKE_TIMEOUT, connect};
+use crate::connection::End;
 use crate::handshake::greeting::Purpose;
 use crate::link::Link;
 
@@ -46,7 +47,7 @@ impl Channels {
         link.set_watched(false);
         let links = if dialled_by_me { &mut self.outgoing } else { &mut self.incoming };
         if let Some(earlier) = links.insert(number, link) {
-            earlier.end("another connection has replaced it");
+            earlier.end(End::Superseded.words());
         }
     }
 

@@ -41,4 +41,15 @@ impl Groups {
         }
         readers
     }
+
+    /// Returns each group with each wanted topic that its members subscribe to. Unlike [`readers`](Self::readers), it visits no
+    /// offsets.
+    pub fn subscriptions(&self, store: &GroupStore, is_wanted: &dyn Fn(&str) -> bool) -> BTreeSet<(String, String)> {
+        let mut found = BTreeSet::new();
+        for (group, _) in self.sizes(store).into_iter().filter(|(_, members)| *members > 0) {
+            let topics = self.subscribed_topics(store, &group).ok().flatten().unwrap_or_default();
+            found.extend(topics.into_iter().filter(|topic| is_wanted(topic)).map(|topic| (group.clone(), topic)));
+        }
+        found
+    }
 }

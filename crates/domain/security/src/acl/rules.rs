@@ -122,7 +122,21 @@ impl Rules {
     /// Returns true if an ACL explicitly denies a client an operation on a resource.
     pub fn denies(&self, who: &Requester<'_>, operation: Operation, resource: ResourceType, name: &str) -> bool {
         let mut grants = self.names[index_of(resource)].for_resource(name).flat_map(|grants| grants.iter());
-        grants.any(|grant| grant.permission == Permission::Deny && grant.is_about(who, operation))
+        grants.any(|grant| grant.denies(who, operation))
+    }
+
+    /// Returns the names and prefixes for which ACLs deny a client an operation. Visits all ACLs of the type.
+    pub fn denied_names(
+        &self,
+        who: &Requester<'_>,
+        operation: Operation,
+        resource: ResourceType,
+    ) -> impl Iterator<Item = (Pattern, &str)> {
+        Pattern::ALL.iter().flat_map(move |pattern| {
+            let all = self.names[index_of(resource)].by_pattern(*pattern).iter();
+            all.filter(move |(_, grants)| grants.iter().any(|grant| grant.denies(who, operation)))
+                .map(|(name, _)| (*pattern, &**name))
+        })
     }
 
     /// Returns true if the ACLs allow a client the operation on at least one resource of a type, whether or not that
@@ -149,6 +163,10 @@ impl Rules {
 }
 
 impl Grant {
+    fn denies(&self, who: &Requester<'_>, operation: Operation) -> bool {
+        self.permission == Permission::Deny && self.is_about(who, operation)
+    }
+
     /// Returns true if the ACL applies to the client and the operation, including implied operations: for example,
     /// allowing Read also allows Describe.
     fn is_about(&self, who: &Requester<'_>, operation: Operation) -> bool {

@@ -278,6 +278,7 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
+        self.peer.disconnected.stop();
         self.broker.queues.close_share_sessions_of(&self.peer);
         self.broker.groups.miss_members_of(&self.peer.memberships);
     }

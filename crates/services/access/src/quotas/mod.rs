@@ -136,8 +136,7 @@ impl<T> Counts<T> {
         if let Some(count) = self.of_clients.get(&key) {
             return count;
         }
-        if self.of_clients.snapshot().len() >= MAX_COUNTED && now_ms >= self.swept_ms.load(Ordering::Relaxed) + SWEEP_MS
-        {
+        if self.of_clients.load().len() >= MAX_COUNTED && now_ms >= self.swept_ms.load(Ordering::Relaxed) + SWEEP_MS {
             self.swept_ms.store(now_ms, Ordering::Relaxed);
             self.of_clients.remove_if(|_, count| is_unused(&mut count.lock()));
         }
@@ -180,13 +179,13 @@ mod tests {
         let (used, window) = (Used::default(), Window { samples: 11, sample_ms: 1000 });
         let key = |number: usize| (QuotaKind::Produced, String::new(), number.to_string());
         (0..MAX_COUNTED + 10).for_each(|number| used.rate(window, 5000, key(number)).lock().add(window, 5000, 1.0));
-        assert_eq!(used.rates.of_clients.snapshot().len(), MAX_COUNTED + 1, "those beyond share one count");
+        assert_eq!(used.rates.of_clients.load().len(), MAX_COUNTED + 1, "those beyond share one count");
         used.rate(window, 20_000, key(MAX_COUNTED)).lock().add(window, 20_000, 1.0);
-        assert_eq!(used.rates.of_clients.snapshot().len(), 1, "the others use nothing any more");
+        assert_eq!(used.rates.of_clients.load().len(), 1, "the others use nothing any more");
 
         (0..MAX_COUNTED + 10).for_each(|number| used.tokens(window, 5000, key(number), 1.0).lock().take(50.0));
-        assert_eq!(used.tokens.of_clients.snapshot().len(), MAX_COUNTED + 1);
+        assert_eq!(used.tokens.of_clients.load().len(), MAX_COUNTED + 1);
         used.tokens(window, 1_000_000, key(MAX_COUNTED), 1.0);
-        assert_eq!(used.tokens.of_clients.snapshot().len(), 1, "no other client must wait any more");
+        assert_eq!(used.tokens.of_clients.load().len(), 1, "no other client must wait any more");
     }
 }

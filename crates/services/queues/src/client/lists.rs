@@ -94,18 +94,24 @@ impl QueueClient {
         Ok(bounds.iter().any(|(_, offsets)| !offsets.is_empty()))
     }
 
-    /// Creates a missing list if it may have messages, for a command that removes some. Returns true if it has done so.
-    async fn adopt(&self, name: &Name) -> Result<bool, ClientError> {
-        let has_records = self.has_plain_records(name).await?;
-        if has_records {
+    /// Returns a list, or `None` if it is empty because it is missing. A missing list whose plain topic has records is created
+    /// for a command that `removes` messages, and is an error for any other, which must not change a topic.
+    async fn list_or_adopt(
+        &self,
+        name: &Name,
+        operation: Operation,
+        removes: bool,
+    ) -> Result<Option<Queue>, ClientError> {
+        if let Some(queue) = self.list(name, operation)? {
+            return Ok(Some(queue));
+        }
+        if self.has_plain_records(name).await? {
+            if !removes {
+                return Err(ClientError::PlainTopic(name.clone()));
+            }
             self.create_list(name, None).await?;
         }
-        Ok(has_records)
-    }
-
-    /// Checks that a missing list may be called empty, for a command that must not change a topic.
-    async fn check_is_empty(&self, name: &Name) -> Result<(), ClientError> {
-        if self.has_plain_records(name).await? { Err(ClientError::PlainTopic(name.clone())) } else { Ok(()) }
+        self.list(name, operation) // another client may have created it meanwhile
     }
 
     async fn create_list(&self, name: &Name, empty_timeout_ms: Option<i64>) -> Result<(), ClientError> {
@@ -162,9 +168,7 @@ impl QueueClient {
 
     /// Returns the number of a list's ready messages. That does not count as a use.
     pub async fn length(&self, name: &Name) -> Result<u64, ClientError> {
-        let Some(queue) = self.list(name, Operation::Describe)? else {
-            return self.check_is_empty(name).await.map(|()| 0);
-        };
+        let Some(queue) = self.list_or_adopt(name, Operation::Describe, false).await? else { return Ok(0) };
         Ok(self.ask(&queue, Request::Count { is_use: false }).await?.ready)
     }
 
@@ -173,7 +177,7 @@ impl QueueClient {
         names.iter().try_for_each(|name| self.list(name, Operation::Read).map(drop))?; // a denial changes none
         let mut cleared = 0;
         for name in names {
-            self.adopt(name).await?;
+            self.list_or_adopt(name, Operation::Read, true).await?;
             match self.purge_by(name, Request::Clear).await {
                 Err(ClientError::NoQueue(_)) => {}
                 purged => cleared += purged?.min(1),
@@ -188,12 +192,9 @@ impl QueueClient {
     }
 
     async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
-        let from = match self.readable_list(name)? {
-            None if matches!(selection, Selection::Range { .. }) => self.check_is_empty(name).await.map(|()| None)?,
-            None if self.adopt(name).await? => self.readable_list(name)?,
-            found => found,
-        };
-        let Some(from) = from else { return Ok(None) };
+        let removes = !matches!(selection, Selection::Range { .. });
+        let Some(queue) = self.list_or_adopt(name, Operation::Read, removes).await? else { return Ok(None) };
+        let from = self.readable(queue)?;
         self.check_deliverable(&from)?;
         let reply = self.ask(from.queue(), Request::Select(selection)).await?;
         let room = self.check_room_for(&reply).map_err(|error| ClientError::Queue(name.clone(), error));

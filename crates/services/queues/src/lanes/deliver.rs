@@ -93,7 +93,7 @@ impl Lane {
                 return Err(err);
             }
         };
-        self.held().records.extend((first..).zip(&messages).map(|(at, _)| (at, until)));
+        self.held().add(&limit.disconnected, first..first + messages.len() as i64, until);
         limit.held += messages.len();
         self.batch(first, &messages).map(Some)
     }

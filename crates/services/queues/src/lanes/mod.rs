@@ -15,6 +15,7 @@
 //! |---|---|
 //! | `lane`, `deliver`, `commit` | one partition of a queue; delivering and acknowledging its records |
 //! | `deliveries` | reads from a lane's log which records it has delivered |
+//! | `departures` | releases the records of a group whose last worker has gone |
 //! | `fetch` | answers fetch requests for lanes |
 //! | `prefetch` | limits the records that one consumer holds across all its lanes |
 //! | `source` | asks the leaders of the source topic to acquire, acknowledge or release records |
@@ -25,6 +26,7 @@
 pub(crate) mod commit;
 pub(crate) mod deliver;
 pub(crate) mod deliveries;
+pub(crate) mod departures;
 pub(crate) mod fetch;
 pub(crate) mod lane;
 pub(crate) mod prefetch;

@@ -85,8 +85,8 @@ impl Queues {
         let mut starts = self.start_offsets(parts).await?;
 
         self.prepare_dead_letters(client, dead_letters).await?;
-        // Perhaps only the topic for workers was deleted.
-        let is_resumed = self.image().topic(&parts.source).is_some_and(|it| it.configs.get(QUEUE_OWNER) == Some(name));
+        // Perhaps only the topic for workers was deleted. The image is current, since the queue was locked before.
+        let is_resumed = self.image().topic(&parts.source).is_some_and(|it| it.queue_owner() == Some(name));
         let begin = if is_resumed { GroupChange::Resume } else { GroupChange::Reset };
         if let Some(own) = own_source {
             if let Some(existing) = self.create_unless_taken(client, own).await? {
@@ -190,6 +190,5 @@ impl Queues {
 }
 
 fn check_source(parts: &ShareParts, source: &TopicImage) -> Result<(), Rejection> {
-    let owner = source.configs.get(QUEUE_OWNER).map(String::as_str);
-    parts.check_source(owner, source.queue_source()).map_err(Rejection::invalid_request)
+    parts.check_source(source.queue_owner(), source.queue_source()).map_err(Rejection::invalid_request)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Client;
-use config::{QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
+use config::{own_topic_name, queue_of_redrive_group, redrive_group};
 use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
 use model::{ErrorCode, TopicId};
 use node::is_queue;
@@ -116,8 +116,7 @@ fn topics_of<'a>(
     }
     let for_workers = queue_named(queue);
     let own = image.topic(&own_topic_name(queue)).filter(|own| {
-        own.configs.get(QUEUE_OWNER).is_some_and(|owner| owner == queue)
-            && for_workers.is_none_or(|it| it.queue_source() == Some(own.name.as_str()))
+        own.queue_owner() == Some(queue) && for_workers.is_none_or(|it| it.queue_source() == Some(own.name.as_str()))
     });
     if let Some(own) = own
         && let Some(other) = users_of(image, own).find(|other| *other != queue)

@@ -137,14 +137,14 @@ impl Queues {
     /// Describes the groups in the partitions that this broker leads. Omits groups that nobody has used since this
     /// broker became the leader.
     pub fn described_shares(&self) -> Vec<(String, Described)> {
-        let known: Vec<Arc<SharePartition>> = self.shares.partitions.snapshot().values().cloned().collect();
+        let known = self.shares.partitions.load();
         let describe = |known: &Arc<SharePartition>| {
             let settings = self.shares.settings_of(self, &known.key.group);
             known.look_ahead_once(self.shares.now(), &settings);
             (known.key.group.to_string(), known.describe(self.shares.now(), &settings.limits))
         };
         let queues = self.owned_shares(None).into_iter().filter_map(|queue| self.describe_queue(queue));
-        known.iter().filter(|known| known.partition.holds(self)).map(describe).chain(queues).collect()
+        known.values().filter(|known| known.partition.holds(self)).map(describe).chain(queues).collect()
     }
 
     /// Describes a push queue that this broker owns, with its leases as locks.
@@ -176,8 +176,7 @@ impl Queues {
 
     /// Saves what [`Queues::described_shares`] has found out about delayed and deleted records.
     pub async fn save_delayed_records(self: &Arc<Self>) {
-        let known: Vec<Arc<SharePartition>> = self.shares.partitions.snapshot().values().cloned().collect();
-        for partition in known {
+        for partition in self.shares.partitions.load().values() {
             partition.handle_failures(self);
             partition.save_many_changes(self).await;
         }

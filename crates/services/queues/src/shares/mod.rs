@@ -135,7 +135,7 @@ impl Shares {
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
-        let partitions = self.partitions.snapshot().len();
+        let partitions = self.partitions.load().len();
         let sessions = self.sessions.count();
         [("share partitions", partitions), ("share sessions", sessions)]
     }

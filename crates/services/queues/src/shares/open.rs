@@ -36,13 +36,8 @@ impl Queues {
     }
 
     fn release_shares(self: &Arc<Self>, member: &Member) {
-        let partitions: Vec<Arc<SharePartition>> = {
-            let partitions = self.shares.partitions.snapshot();
-            partitions.iter().filter(|(key, _)| *key.group == *member.group).map(|(_, one)| one.clone()).collect()
-        };
-        if !partitions.is_empty() {
-            let settings = self.shares.settings_of(self, &member.group);
-            partitions.iter().for_each(|partition| partition.release(self, &member.id, &settings));
+        for (_, partition) in self.shares.partitions.load().iter().filter(|(key, _)| *key.group == *member.group) {
+            partition.release(self, &member.id, &self.shares.settings_of(self, &member.group));
         }
     }
 

@@ -34,7 +34,7 @@ struct Session {
 
 impl Sessions {
     pub(super) fn count(&self) -> usize {
-        self.0.snapshot().len()
+        self.0.load().len()
     }
 
     /// Begins a session, or continues with one, and returns its partitions. `max_sessions` limits the number of sessions.

@@ -9,12 +9,13 @@ use std::time::Duration;
 use disk::Disk;
 use model::BrokerId;
 use tokio::time::{Instant, sleep};
+use wire::messages::InitProducerIdRequest;
 
 use super::operator::{cluster, create, metadata, set, until};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
-use crate::sim::client::{Admin, Context, NewTopic};
+use crate::sim::client::{Admin, Connection, Context, NewTopic};
 use crate::sim::fault::Down;
-use crate::sim::fleet::client_of;
+use crate::sim::fleet::{address, client_of};
 use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::topics::Topic;
 use crate::sim::{Summary, heal, run_with_bad_disk, status};
@@ -365,5 +366,58 @@ fn a_read_fault_that_only_the_scrub_has_found_is_forgotten_when_it_ends() {
         until("named", is_named).await;
         disk.heal();
         until("forgotten", async || !is_named().await).await;
+    });
+}
+
+#[test]
+fn status_says_that_bad_disks_leave_the_controller_without_a_majority() {
+    let pairs = (0..3).flat_map(|first| (0..3).filter(move |second| *second != first).map(move |it| (first, it)));
+    for ((first, second), is_stalled) in pairs.flat_map(|pair| [(pair, true), (pair, false)]) {
+        for is_killed in [false, true] {
+            in_simulated_time(1, async {
+                let (context, _) = balanced_cluster(3).await;
+                let nodes = context.fleet.nodes();
+                let spoil =
+                    |at: usize| if is_stalled { nodes[at].stall_disk() } else { nodes[at].disk().make_read_only() };
+                spoil(first);
+                make_topic(&context, Admin::new(&context, "admin").without(first as i32 + 1), "fails").await;
+                sleep(Duration::from_secs(20)).await;
+                assert!(!super::operator::status(&context).await.contains("controller"));
+                if is_killed {
+                    nodes[second].down(Down::Kill).await
+                } else {
+                    spoil(second)
+                }
+                let new = client::NewTopic { name: "new".to_owned(), ..Default::default() };
+                client_of(&context.fleet).create_topic(&new).await.unwrap_err();
+                let status = super::operator::status(&context).await;
+                assert!(
+                    status.contains("the cluster's metadata") && status.contains("be written"),
+                    "{first}, {second}: {status}"
+                );
+            });
+        }
+    }
+}
+
+#[test]
+fn new_idempotent_producers_start_while_the_controller_has_no_majority() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(5).await;
+        let nodes = context.fleet.nodes();
+        let voters = nodes[0].broker().unwrap().image().controllers().to_vec();
+        for voter in &voters[..2] {
+            nodes[voter.0 as usize - 1].down(Down::Kill).await;
+        }
+        sleep(BALANCING_TIME).await;
+        let mut ids = BTreeSet::new();
+        for node in nodes.iter().filter(|node| node.is_up()) {
+            let mut connection = Connection::open(&context, &address(node.id()), "producer").unwrap();
+            for _ in 0..2_000 {
+                let request = InitProducerIdRequest::default().with_transactional_id(None);
+                let response = connection.call(4, &request).await.unwrap();
+                assert!(response.error_code == 0 && ids.insert(response.producer_id), "{response:?}");
+            }
+        }
     });
 }

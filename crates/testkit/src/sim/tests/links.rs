@@ -210,6 +210,10 @@ fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_ke
 
         let request = InitProducerIdRequest::default().with_transactional_id(None);
         let mut connection = connect();
+        assert_eq!(connection.call(4, &request).await.unwrap().error_code, 0, "it has ids in reserve");
+        let node = context.fleet.nodes().iter().find(|node| crate::sim::fleet::address(node.id()) == address);
+        let broker = node.unwrap().broker().unwrap();
+        while timeout(ANSWERED_WITHIN, broker.controller.allocate_producer_id()).await.is_ok_and(|id| id.is_ok()) {}
         for _ in 0..2 {
             let response = timeout(ANSWERED_WITHIN, connection.call(4, &request)).await.unwrap().unwrap();
             assert_eq!(response.error_code, ErrorCode::CoordinatorLoadInProgress.code());

@@ -255,3 +255,24 @@ fn pinned_shards_keep_their_place_and_get_no_other_partitions() {
     world.run();
     assert_eq!(world.image().shard(by_hand).unwrap().members, brokers(&[2]), "a drained broker carries nothing");
 }
+
+#[test]
+fn balancing_leaves_a_partition_that_was_assigned_to_the_replicas_that_it_had() {
+    for is_assigned in [false, true] {
+        let mut world = World::new(3);
+        world.create_topic("orders", 40, 1);
+        world.run();
+        let topic = world.image().topic("orders").unwrap().clone();
+        let stay = |(partition, place): (_, &PartitionImage)| PartitionMove {
+            partition,
+            from: place.shard,
+            to: Some(place.shard),
+        };
+        let moves = topic.ids().zip(&topic.partitions).filter(|_| is_assigned).map(stay).collect();
+        world.apply(Command::MovePartitions(MovePartitions { moves }));
+        world.join(Registration::new(BrokerId(4), directory(4)));
+        world.run();
+        let mut replicas = topic.partitions.iter().flat_map(|place| world.image().replicas(place));
+        assert_eq!(replicas.any(|broker| broker.0 == 4), !is_assigned);
+    }
+}

@@ -61,8 +61,8 @@ impl Protocols<'_> {
         Ok(self.client.commit(WORKERS, &[((self.name().to_owned(), 0), job.offset + 1)].into()).await?)
     }
 
-    /// Takes a message as a member of the queue's share group, from any partition. Like Kafka's client, it waits for a leader
-    /// whose lease has expired, which a forward jump of the clock causes.
+    /// Takes a message as a member of the queue's share group, from any partition. Like Kafka's client, it retries:
+    /// a leader loses its lease for a moment when the clock jumps forward.
     pub(super) async fn work_in_share_group(&self, verdict: Verdict) -> Answer<Option<u64>> {
         for _ in 0..10 {
             match self.try_share_group(verdict).await {

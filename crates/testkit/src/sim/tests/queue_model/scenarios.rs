@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use disk::Disk;
 use futures::future::join_all;
 use model::BrokerId;
 use security::Permission;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
-use wire::messages::AlterConfigsRequest;
 use wire::messages::alter_configs_request::AlterConfigsResource;
+use wire::messages::join_group_request::JoinGroupRequestProtocol;
+use wire::messages::{AlterConfigsRequest, GroupId, JoinGroupRequest};
 
 use super::kafka::acl;
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
@@ -328,6 +330,57 @@ fn a_denial_of_a_queue_covers_its_group_and_changes_of_its_own_topic() {
             at.set_on_topic(&[("queue.owner", "")]).await.unwrap_err();
             at.client.delete_topic(&at.topic()).await.unwrap_err();
             at.read_topic().await.expect("a viewer may read the topic");
+        });
+    }
+}
+
+#[test]
+fn a_denial_of_a_missing_list_covers_the_topic_that_it_would_take_over() {
+    let denials = ["shop:jobs", "shop:*", "/%2F/shop:jobs", "/%2F/shop:*"];
+    for name in denials.iter().chain(&["shop:job", "shops:*", "/other/*"]) {
+        with_queue_of(Origin::List, 1, &[Feature::OddName], async |player| {
+            let at = player.at(0);
+            assert!(at.client.topic(&at.topic()).await.is_err(), "the list is missing");
+            at.client.add_acls(&[acl(name, Permission::Deny)]).await.unwrap();
+            assert_eq!(at.send(Via::Kafka, 1).await.is_err(), denials.contains(name), "{name}");
+        });
+    }
+}
+
+/// Makes a client the only member of a classic group that subscribes to the queue, for ten seconds or until it is dropped.
+async fn join(player: &Player<'_>, group: &'static str) -> Connection {
+    player.at(0).client.committed(group).await.unwrap(); // starts the coordinator
+    let subscription = Bytes::from_static(b"\0\0\0\0\0\x01\0\x04jobs\0\0\0\0");
+    let protocols = vec![JoinGroupRequestProtocol::default().with_name("range".into()).with_metadata(subscription)];
+    let request = JoinGroupRequest::default()
+        .with_group_id(GroupId(group.into()))
+        .with_session_timeout_ms(10_000)
+        .with_rebalance_timeout_ms(10_000)
+        .with_protocol_type("consumer".into())
+        .with_protocols(protocols);
+    for address in player.context.fleet.addresses() {
+        let mut connection = Connection::open(&player.context, address, group).unwrap();
+        if connection.call(3, &request).await.unwrap().error_code == 0 {
+            return connection;
+        }
+    }
+    panic!("no broker coordinates {group}");
+}
+
+#[test]
+fn the_job_of_the_last_kafka_worker_is_released_when_that_is_dead() {
+    for (brokers, is_dead) in [(1, true), (1, false), (3, true), (3, false)] {
+        with_queue_of(Origin::Share, brokers, &[], async |player| {
+            sleep(10 * SECOND).await; // leaders move
+            let (at, worker) = (player.at(0), player.at(0));
+            at.send(Via::Kafka, 1).await.unwrap();
+            // A live worker belongs to another group than the one that loses its member.
+            let member = join(&player, "workers").await;
+            assert_eq!(worker.fetch_from_lane(0).await.unwrap().unwrap().number, 1);
+            sleep(2 * SECOND).await;
+            let _alive = (!is_dead).then_some(worker);
+            drop(member);
+            assert_eq!(at.receive(Via::Cli, 20, Verdict::Accept).await.unwrap(), is_dead.then_some(1));
         });
     }
 }
