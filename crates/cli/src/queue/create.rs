@@ -111,8 +111,8 @@ impl Create {
         // The queue's share group has the queue's name, and clients give a confusing error for a group of the wrong
         // type.
         let mut line = format!(
-            "created {queue}, which delivers the records of {topic} to up to {workers}; they may use any consumer \
-             group name except {queue}"
+            "created {queue}, which delivers the records of {topic} to up to {workers}; they share one consumer \
+             group, with any name except {queue}"
         );
         if let Some(letters) = &dead_letters {
             line += &format!("\nrecords that fail {} times are kept in {letters}", self.attempts);

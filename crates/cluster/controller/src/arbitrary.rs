@@ -219,11 +219,10 @@ fn wish() -> impl Strategy<Value = ShardRequest> {
 }
 
 fn new_topic() -> impl Strategy<Value = NewTopic> {
-    let partition = (shard(), 0..3_i32, prop::bool::ANY).prop_map(|(shard, base_epoch, is_pinned)| PartitionImage {
-        shard,
-        base_epoch,
-        is_pinned,
-    });
+    let partition =
+        (shard(), 0..3_i32, prop::bool::ANY, prop::bool::ANY).prop_map(|(shard, base_epoch, has_moved, is_pinned)| {
+            PartitionImage { shard, base_epoch, has_moved, is_pinned }
+        });
     (topic_id(), topic_name(), prop::collection::vec(partition, 0..5), settings())
         .prop_map(|(id, name, partitions, configs)| NewTopic { id, name, partitions, configs })
 }

@@ -15,7 +15,7 @@ use crate::producers::Producers;
 
 /// Returns the directory of a partition's files: `topics/<name>/<partition>-<topic id>`. The topic id distinguishes a
 /// deleted topic from a new topic of the same name; the name is only for human readers. A partition that came from
-/// another shard, or may have been recreated, has the suffix `-<shard>-<entry>`, because its old replica may be on the
+/// another shard, or was recreated, has the suffix `-<shard>-<entry>`, because its old replica may be on the
 /// same broker. Existing data directories use these names, so they can't change.
 pub(crate) fn partition_dir(topics: &Path, topic: &TopicName, id: PartitionId, arrival: Option<Arrival>) -> PathBuf {
     let suffix = arrival.map(|it| format!("-{}-{}", it.shard.0, it.entry)).unwrap_or_default();
@@ -29,7 +29,7 @@ impl Machine {
                 continue; // a leader that does not know if the entry was applied proposes it again
             }
             self.dirty.insert(open.id);
-            let arrival = open.has_unique_dir.then_some(Arrival { shard: self.group, entry: index });
+            let arrival = open.is_recreated.then_some(Arrival { shard: self.group, entry: index });
             self.create_partition(open, arrival, MoveState::Serving);
         }
         self.view.announce();

@@ -207,7 +207,7 @@ impl Shard {
     /// The piece has at most `max_bytes` bytes.
     ///
     /// # Errors
-    /// Errors of the disk; `NotFound` if the offer has expired.
+    /// [`CorruptAtSource`](crate::CorruptAtSource) if a file can't be read; `NotFound` if the offer has expired.
     pub async fn read_offered(&self, request: Bytes, max_bytes: usize) -> io::Result<Bytes> {
         let (disk, topics, unsaved) = (self.0.disk.clone(), self.0.topics.clone(), self.0.unsaved.clone());
         blocking(&*self.0.executor, move || serve(&*disk, &topics, &unsaved, &request, max_bytes)).await

@@ -20,6 +20,7 @@ mod consistent_hash;
 mod dead_letter;
 mod definitions;
 mod identity;
+mod keys;
 mod pattern;
 mod policy;
 mod properties;

@@ -36,11 +36,11 @@ impl Name {
         topic.rsplit_once('-').is_some_and(|(_, end)| is_checksum(end))
     }
 
-    /// Returns true if a suffixed topic may be that of a queue whose name begins with this one. The topic's name does not
-    /// show which characters were replaced. If none of this name were, a Kafka topic is more likely.
+    /// Returns true if a topic may be that of a queue whose name begins with this one. A suffixed topic does not show which
+    /// characters were replaced. An empty name matches nothing in the virtual host `/`, or it would match all of Kafka's topics.
     pub fn may_be_prefix_for(&self, topic: &str) -> bool {
         let readable = self.readable(&topic_prefix(&self.vhost));
-        readable != *self.name && topic.starts_with(&readable)
+        !readable.is_empty() && topic.starts_with(&readable) && (readable == *self.name || Name::has_suffix(topic))
     }
 
     /// Returns the name of the topic for a queue with this name. In the virtual host `/` that is the name itself, if

@@ -83,10 +83,11 @@ impl Permissions<'_> {
         }
         let decide = |name| self.image.acls().decide(&self.requester, operation, resource, name);
         let queue = if resource == ResourceType::Topic { self.queue_of(name) } else { None };
-        let is_denied = match queue {
-            Some(queue) => self.is_denied(operation, name) || self.denies_queue(operation, queue),
-            None if resource == ResourceType::Topic && self.denies_missing_queue(operation, name) => true,
-            None => self.denies_part_of_queue(operation, resource, name),
+        let is_denied = match resource {
+            ResourceType::Topic => {
+                self.is_denied(operation, name) || queue.is_some_and(|it| self.denies_queue(operation, it))
+            }
+            _ => self.denies_part_of_queue(operation, resource, name),
         };
         if is_denied {
             return false;
@@ -106,19 +107,21 @@ impl Permissions<'_> {
         Some(&self.image.topology().queue_of_topic(self.image.topic(topic)?.id)?.name)
     }
 
-    /// Returns true if a deny ACL covers a queue that would take over this topic. An idle list is missing most of the time.
+    /// Returns true if a deny ACL covers a list that would take over this topic. An idle list is missing most of the time.
     fn denies_missing_queue(&self, operation: Operation, topic: &str) -> bool {
-        let may_own = |(pattern, name): (Pattern, &str)| {
+        let may_be_taken = self.image.topic(topic).is_none_or(|it| it.partitions.len() == 1) && !topic.starts_with('_');
+        let covers = |(pattern, name): (Pattern, &str)| {
             let name = Name::from_path(name).unwrap_or_else(|| Name::in_default_vhost(name));
+            let escaped = name.escaped();
             match pattern {
-                Pattern::Literal => name.suffixed_topic_name().as_str() == topic,
-                Pattern::Prefixed => name.may_be_prefix_for(topic),
+                Pattern::Literal => [name, escaped].iter().any(|it| it.topic_name().as_str() == topic),
+                Pattern::Prefixed => [name, escaped].iter().any(|it| it.may_be_prefix_for(topic)),
             }
         };
-        let acls = self.image.acls();
-        acls.has_denials()
-            && Name::has_suffix(topic)
-            && acls.denied_names(&self.requester, operation, ResourceType::Topic).any(may_own)
+        // Other denials of a topic without a suffix have that topic's own name.
+        let may_matter = |(_, name): &(Pattern, &str)| name.starts_with('/') || Name::has_suffix(topic);
+        let denied = self.image.acls().denied_names(&self.requester, operation, ResourceType::Topic);
+        may_be_taken && self.queue_of(topic).is_none() && denied.filter(may_matter).any(covers)
     }
 
     /// Returns true if a deny ACL for a queue from `tidelog queue create` covers one of its parts: the topic for its workers,
@@ -142,13 +145,15 @@ impl Permissions<'_> {
         queue.is_some_and(|queue| denies(queue) || denies(&Name::in_default_vhost(queue).path()))
     }
 
-    /// Returns true if a deny ACL matches an operation on a queue or an exchange, by its bare name or by its path.
+    /// Returns true if a deny ACL matches an operation on a queue or an exchange, by any of its names but its topic's.
     pub fn denies_queue(&self, operation: Operation, name: &Name) -> bool {
-        let is_denied = |alias: &str| self.is_denied(operation, alias);
+        let is_denied = |alias: &str| self.image.acls().denies(&self.requester, operation, ResourceType::Topic, alias);
+        let denies = |name: &Name| name.bare().is_some_and(is_denied) || is_denied(&name.path());
         self.image.acls().has_denials()
             && self.access.has_acls()
             && !self.access.is_super_user(self.requester.principal)
-            && (name.bare().is_some_and(is_denied) || is_denied(&name.path()))
+            && (denies(name)
+                || name.unescaped().is_some_and(|key| denies(&key) || is_denied(key.topic_name().as_str())))
     }
 
     /// Returns true if the ACLs for a topic name that an earlier version used still keep the client out: by a deny, or because
@@ -169,8 +174,11 @@ impl Permissions<'_> {
 
     /// Returns true if a deny ACL matches an operation on a topic.
     pub fn is_denied(&self, operation: Operation, topic: &str) -> bool {
-        self.image.acls().denies(&self.requester, operation, ResourceType::Topic, topic)
-            || self.denies_part_of_queue(operation, ResourceType::Topic, topic)
+        let acls = self.image.acls();
+        acls.has_denials()
+            && (acls.denies(&self.requester, operation, ResourceType::Topic, topic)
+                || self.denies_part_of_queue(operation, ResourceType::Topic, topic)
+                || self.denies_missing_queue(operation, topic))
     }
 
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.

@@ -22,6 +22,7 @@ impl Broker {
             | kinds::SHARE_STATE
             | kinds::CHANGE_GROUP
             | kinds::LOCK_QUEUE
+            | kinds::ASSIGNEES
             | kinds::QUEUE
             | kinds::ENVELOPES
             | kinds::PUBLISH => self.queues.answer_call(kind, body).await,

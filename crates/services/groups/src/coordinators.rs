@@ -146,16 +146,19 @@ impl Groups {
         state.consult(self, |groups, context| groups.readers(context.store, topics)).ok_or(ErrorCode::NotCoordinator)
     }
 
-    /// Returns the [subscriptions](coordinator::Groups::subscriptions) in one partition of `__consumer_offsets`.
-    pub fn subscriptions(
+    /// Returns the client ids of the members that have a partition, in the groups of these partitions of `__consumer_offsets`.
+    pub fn assignees(
         self: &Arc<Self>,
+        coordinators: &[PartitionId],
         partition: PartitionId,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Result<BTreeSet<(String, String)>, ErrorCode> {
-        let state = self.coordinator(partition)?.state;
-        state
-            .consult(self, |groups, context| groups.subscriptions(context.store, &is_wanted))
-            .ok_or(ErrorCode::NotCoordinator)
+    ) -> Result<Vec<String>, ErrorCode> {
+        let mut client_ids = Vec::new();
+        for coordinator in coordinators {
+            let state = self.coordinator(*coordinator)?.state;
+            let found = state.consult(self, |groups, context| groups.assignees(context, partition));
+            client_ids.extend(found.ok_or(ErrorCode::NotCoordinator)?);
+        }
+        Ok(client_ids)
     }
 
     /// Starts the coordinators of all partitions that this broker leads, so that members' sessions expire even if no

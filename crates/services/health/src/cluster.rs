@@ -94,7 +94,7 @@ impl Health {
         let all = self.describe_all().await;
         let described = all.into_iter().filter_map(|(id, description)| Some((id, description?)));
         let described: BTreeMap<BrokerId, Description> = described.collect();
-        let mut found: Vec<_> = self.hung_majority().into_iter().map(|problem| (None, problem)).collect();
+        let mut found: Vec<_> = self.blocked_majority().into_iter().map(|problem| (None, problem)).collect();
         found.extend(self.replaced_disks().await);
         found.extend(self.conflicts().into_iter().map(|(id, problem)| (Some(id), problem)));
         for (id, description) in &described {

@@ -12,10 +12,13 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Measures the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
-    let mut was_slow = false;
+    let (mut seemed_slow, mut was_slow) = (false, false);
     while service.tick(MEASURE_INTERVAL).await {
         service.journal.probe();
-        let slow = service.slow_disk();
+        // A process that was frozen during a write has not yet had the time to finish it. So one sample is not enough.
+        let sample = service.slow_disk();
+        let is_repeated = std::mem::replace(&mut seemed_slow, sample.is_some());
+        let slow = sample.filter(|_| is_repeated);
         match (std::mem::replace(&mut was_slow, slow.is_some()), slow) {
             (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.hint),
             (true, None) => tracing::info!("the disk responds again"),

@@ -170,8 +170,7 @@ fn new_and_changed_partitions(service: &Maintenance, here: &ShardReplica, topics
                     epoch_base: place.base_epoch,
                     start_offset: 0,
                     is_mirror,
-                    // Every recreated partition has such an epoch. So has a new mirror, which the suffix does not harm.
-                    has_unique_dir: place.base_epoch > 0,
+                    is_recreated: place.has_moved,
                 }),
             }
         }

@@ -50,7 +50,6 @@ pub use deleted_topics::forget_deleted_topics;
 pub use group_lock::GroupLock;
 pub use group_offsets::{CommitErrors, DeletedOffsets};
 pub use lanes::Lanes;
-pub use lanes::departures::release_for_departed_workers;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
 pub use lanes::viewers::Viewer;

@@ -46,8 +46,13 @@ pub struct Piece {
 }
 
 impl Piece {
+    /// Returns the base offset of the piece's segment.
+    pub fn base_offset(&self) -> i64 {
+        self.base_offset
+    }
+
     /// Reads the piece from the partition's directory `dir`. Returns at most `max_bytes` bytes, and fewer at the end
-    /// of the file.
+    /// of the file. An index that can't be read counts as empty, and the receiver rebuilds it.
     ///
     /// # Errors
     /// Errors of the disk; `InvalidInput` if there is no such kind of file.
@@ -55,7 +60,14 @@ impl Piece {
         let name = Name { base_offset: self.base_offset, digits: self.digits };
         let kind = Kind::ALL.into_iter().find(|kind| *kind as u8 == self.kind);
         let kind = kind.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no kind of file of a segment"))?;
-        let file = disk.open(&kind.path(dir, name), Open::Read)?;
+        match self.read_from(disk, &kind.path(dir, name), max_bytes) {
+            Err(_) if kind != Kind::Log => Ok(Vec::new()),
+            read => read,
+        }
+    }
+
+    fn read_from(&self, disk: &dyn Disk, path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
+        let file = disk.open(path, Open::Read)?;
         let mut bytes = vec![0; usize::try_from(self.bytes).unwrap_or(usize::MAX).min(max_bytes)];
         let mut read = 0;
         while read < bytes.len() {

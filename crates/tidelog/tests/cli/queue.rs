@@ -42,7 +42,7 @@ fn a_queue_delivers_each_record_and_redrives_dead_letters() {
     let created = run(at, &[&create[..], &["--pause", "0s", "--dead-letters", "orders-dead"]].concat());
     assert_eq!(
         created,
-        "created work, which delivers the records of orders to up to 3 workers; they may use any consumer group name except work\nrecords that fail 2 times are kept in orders-dead\n"
+        "created work, which delivers the records of orders to up to 3 workers; they share one consumer group, with any name except work\nrecords that fail 2 times are kept in orders-dead\n"
     );
     write(at, "orders", "one\ntwo\n");
 

@@ -10,7 +10,7 @@ use crate::image::{PartitionImage, TopicImage};
 
 fn topic() -> Arc<TopicImage> {
     let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
-    let partitions = vec![PartitionImage { shard: RaftGroupId(2), base_epoch: 4, is_pinned: false }];
+    let partitions = vec![PartitionImage { base_epoch: 4, ..PartitionImage::new(RaftGroupId(2)) }];
     let name = TopicName::parse("orders").unwrap();
     Arc::new(TopicImage { id: TopicId(Uuid::from_u128(1)), name, partitions, configs, mirror: None })
 }

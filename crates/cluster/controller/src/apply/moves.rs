@@ -71,7 +71,8 @@ fn finish_one(draft: &mut Draft, arrival: &Arrival) -> Result<(), Rejection> {
     let to = moving.ok_or_else(|| no_reassignment("The move was cancelled."))?.to;
     let mut topic = image.topic_by_id(partition.topic).map(|topic| TopicImage::clone(topic)).ok_or_else(unknown)?;
     let index = usize::try_from(partition.index).map_err(|_| unknown())?;
-    *topic.partitions.get_mut(index).ok_or_else(unknown)? = PartitionImage { base_epoch, ..PartitionImage::new(to) };
+    *topic.partitions.get_mut(index).ok_or_else(unknown)? =
+        PartitionImage { base_epoch, has_moved: true, ..PartitionImage::new(to) };
     draft.remove_move(partition);
     draft.put_topic(topic);
     Ok(())

@@ -24,7 +24,7 @@ fn golden() -> Vec<(Command, &'static [u8])> {
     let levels = [("metadata.version".to_owned(), 33)].into();
     let partitions = vec![
         PartitionImage::new(RaftGroupId(1)),
-        PartitionImage { shard: RaftGroupId(2), base_epoch: 4, is_pinned: false },
+        PartitionImage { base_epoch: 4, ..PartitionImage::new(RaftGroupId(2)) },
     ];
     let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
     let new_topic = NewTopic { id: topic, name: TopicName::parse("orders").unwrap(), partitions, configs };

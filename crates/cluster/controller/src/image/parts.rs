@@ -174,6 +174,9 @@ pub struct PartitionImage {
     /// The partition's leader epoch in the shard's first term. A move to another shard raises it.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub base_epoch: i32,
+    /// True if the partition was in another shard before. If this shard does not have it, it was lost, and begins again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_moved: bool,
     /// True if an operator has chosen the replicas that the partition had already. Balancing then leaves its shard alone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_pinned: bool,
@@ -192,7 +195,7 @@ pub struct Move {
 impl PartitionImage {
     /// Creates a new partition in a shard.
     pub fn new(shard: RaftGroupId) -> Self {
-        PartitionImage { shard, base_epoch: 0, is_pinned: false }
+        PartitionImage { shard, base_epoch: 0, has_moved: false, is_pinned: false }
     }
 
     /// Returns the partition's leader epoch while its shard is in `term`.

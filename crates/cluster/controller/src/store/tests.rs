@@ -56,7 +56,7 @@ fn sample() -> Draft {
     let features = [("metadata.version".to_owned(), 33)].into();
     let partitions = vec![
         PartitionImage::new(RaftGroupId(1)),
-        PartitionImage { shard: RaftGroupId(1), base_epoch: 4, is_pinned: false },
+        PartitionImage { base_epoch: 4, ..PartitionImage::new(RaftGroupId(1)) },
     ];
     let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
     let topic =

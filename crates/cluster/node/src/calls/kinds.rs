@@ -88,3 +88,5 @@ pub const LOCK_QUEUE: u8 = 39;
 pub const CORRUPT_RANGES: u8 = 40;
 /// Asks for the receiver's cluster image, if it is newer than this version.
 pub const NEWER_IMAGE: u8 = 41;
+/// Asks to which clients the receiver's consumer groups have assigned a partition of a queue.
+pub const ASSIGNEES: u8 = 42;

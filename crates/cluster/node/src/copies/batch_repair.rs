@@ -106,10 +106,12 @@ async fn retry_unrepaired(node: &Arc<Node>) {
 impl Node {
     /// Returns a problem if a segment can't be read at all.
     pub fn unreadable_segments(&self) -> Option<Problem> {
-        let id = self.repair_requests.first_unreadable()?;
+        let unreadable = self.repair_requests.unreadable();
+        let (id, others) = unreadable.split_first()?;
+        let more = if others.is_empty() { String::new() } else { format!(" (and {} more partitions)", others.len()) };
         let name = format!("{}-{}", self.image().topic_by_id(id.topic)?.name, id.index);
         let hint = "its log names the file: make that readable again, or replace the disk";
-        Some(Problem::limited(format!("{name} can't be read on this broker, nor repaired"), hint))
+        Some(Problem::limited(format!("{name} can't be read on this broker, nor repaired{more}"), hint))
     }
 
     /// Repairs the segment that holds this offset. If the repair fails, the segment's corrupt ranges are no longer

@@ -81,7 +81,6 @@ impl CatchUp for PeerCatchUp {
                 fetched = shard.fetch_offered(index, offer, &leader, disk_space, is_needed) => fetched,
                 never = leader.watch_urgency() => match never {},
             };
-            let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
             match &fetched {
                 Ok(_) => leader.links.copies.succeeded(group),
                 Err(error) => {
@@ -93,7 +92,7 @@ impl CatchUp for PeerCatchUp {
                     leader.links.copies.failed(group, cause, error.to_string());
                 }
             }
-            if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {
+            if let Some(place) = fetched.as_ref().err().and_then(corrupt_position) {
                 // Notify the leader, so that it may repair the corruption before the next fetch.
                 batch_repair::report_corruption(&leader.links, leader.broker, place).await;
             }
@@ -159,17 +158,28 @@ impl Source for Leader {
 }
 
 /// Handles [`kinds::CATCH_UP`]: returns a chunk of the offered snapshot.
-pub(crate) async fn serve(links: &Links, body: Bytes) -> Result<Message, String> {
+pub(crate) async fn serve(node: &Node, body: Bytes) -> Result<Message, String> {
+    let links = &node.links;
     let (group, request) = split(&body).ok_or("a request that is too short")?;
     let shard = links.shard(group)?;
     let is_urgent = is_urgent(Report::of(shard.group()).as_ref());
     // With a low rate limit, use small chunks, so that each is sent before its call times out.
     let max_bytes = if is_urgent { PIECE_BYTES } else { links.copy_out.piece_bytes() };
-    let piece = shard.read_offered(request, max_bytes).await.map_err(|err| err.to_string())?;
+    let piece = shard.read_offered(request, max_bytes).await.map_err(|err| {
+        if let Some((partition, offset)) = corrupt_position(&err) {
+            node.repair_requests.add(partition, offset);
+        }
+        err.to_string()
+    })?;
     if !is_urgent {
         links.copy_out.spend(piece.len()).await;
     }
     Ok(Message::from(piece))
+}
+
+/// Returns the partition and the offset at which the leader's log needs a repair, if an error says so.
+fn corrupt_position(error: &io::Error) -> Option<(PartitionId, i64)> {
+    error.get_ref()?.downcast_ref::<CorruptAtSource>().map(|it| (it.partition, it.offset))
 }
 
 /// Splits a request into the group's id and the request to the shard.

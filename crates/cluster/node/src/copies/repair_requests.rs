@@ -73,8 +73,10 @@ impl RepairRequests {
         self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_) | RepairState::Unreadable(..)))
     }
 
-    pub(super) fn first_unreadable(&self) -> Option<PartitionId> {
-        self.states.lock().iter().find(|(_, state)| matches!(state, RepairState::Unreadable(..))).map(|(id, _)| *id)
+    /// Returns the partitions with a segment that can't be scanned.
+    pub(super) fn unreadable(&self) -> Vec<PartitionId> {
+        let states = self.states.lock();
+        states.iter().filter(|(_, it)| matches!(it, RepairState::Unreadable(..))).map(|(id, _)| *id).collect()
     }
 
     /// Waits until there are partitions whose last repair has failed, and returns them.

@@ -132,7 +132,13 @@ async fn register_among_others(
     let (begun, mut last_warning) = (Instant::now(), String::new());
     loop {
         let leader = status.borrow_and_update().leader.or_else(|| controller_leader(links));
+        let image = controller.image();
         let (err, pause) = match leader {
+            None if begun.elapsed() > FIRST_WARNING_AFTER
+                && can_serve_without_controller(links, &image, registration) =>
+            {
+                return Ok(image.version());
+            }
             Some(_) => match try_register(controller, bootstrap, registration).await {
                 Ok(version) => return Ok(version),
                 Err(err) if is_removal(&err) => match stay_removed().await {},
@@ -150,6 +156,19 @@ async fn register_among_others(
             () = sleep(pause) => {}
         }
     }
+}
+
+/// Returns true if this broker is registered already, and reaches the majority of one of its shards, but not the controller's.
+/// That shard may be waiting for it.
+fn can_serve_without_controller(links: &Links, image: &ClusterImage, registration: &Registration) -> bool {
+    let (me, connected) = (registration.id, links.connected_brokers());
+    let has_majority = |members: &[BrokerId]| {
+        2 * members.iter().filter(|id| **id == me || connected.contains_key(id)).count() > members.len()
+    };
+    let can_work = |members: &[BrokerId]| members.len() > 1 && members.contains(&me) && has_majority(members);
+    image.broker(me).is_some_and(|known| !known.fenced && registration.is_same_as(known))
+        && !has_majority(image.controllers())
+        && image.shards().any(|shard| can_work(&shard.members))
 }
 
 /// Registers this broker again if the cluster removed it before its start, and notices a later removal. The log is not

@@ -37,28 +37,29 @@ impl Node {
         (count > 0).then(|| Problem::limited(what, hint))
     }
 
-    /// Returns a problem if groups with several members have no majority without disks that hang. Their brokers still answer
-    /// heartbeats, so such a group keeps its leader.
-    pub fn hung_majority(&self) -> Option<Problem> {
-        let (image, hung) = (self.image(), self.links.conditions.brokers(Condition::hangs));
-        let is_blocked = |members: &[BrokerId]| {
-            let missing = members.iter().filter(|id| hung.contains(id) || self.has_lost(**id)).count();
-            members.len() > 1 && members.iter().any(|id| hung.contains(id)) && 2 * missing >= members.len()
+    /// Returns a problem if groups with several members have no majority without disks that hang or reject writes. Their
+    /// brokers still answer heartbeats, so such a group may keep its leader.
+    pub fn blocked_majority(&self) -> Option<Problem> {
+        let image = self.image();
+        let hung = self.links.conditions.brokers(Condition::hangs);
+        let unwritable = self.links.conditions.brokers(|it| it.hangs() || it.rejects_writes);
+        let needs = |members: &[BrokerId], bad: &BTreeSet<BrokerId>| {
+            let missing = members.iter().filter(|id| bad.contains(id) || self.has_lost(**id)).count();
+            members.len() > 1 && members.iter().any(|id| bad.contains(id)) && 2 * missing >= members.len()
         };
-        let partitions: u32 = image.shards().filter(|it| is_blocked(&it.members)).map(|it| it.partitions).sum();
         let mut effects = Vec::new();
-        if is_blocked(image.controllers()) {
+        // A full disk still takes the controller's entries.
+        if needs(image.controllers(), &hung) {
             effects.push("the controller can't change the cluster's metadata".to_owned());
         }
+        let partitions: u32 = image.shards().filter(|it| needs(&it.members, &unwritable)).map(|it| it.partitions).sum();
         if partitions > 0 {
             effects.push(format!("{partitions} of the partitions can't be written"));
         }
-        let brokers = hung.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
-        let what = format!(
-            "there is no majority without the disks that hang on brokers ({brokers}), so {}",
-            effects.join(", and ")
-        );
-        let hint = "repair these disks, and start any broker that is offline; the cluster then continues automatically";
+        let brokers = unwritable.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
+        let what =
+            format!("there is no majority without the bad disks of brokers ({brokers}), so {}", effects.join(", and "));
+        let hint = "see the problems of these brokers, and start any broker that is offline";
         (!effects.is_empty()).then(|| Problem::limited(what, hint))
     }
 }

@@ -129,7 +129,7 @@ impl<'a> Mover<'a> {
             topic: place.topic.name.clone(),
             settings: self.node.topics.settings(&place.topic).partition.clone(),
             start_offset: extent.log_start,
-            has_unique_dir: false,
+            is_recreated: false,
             // The Adopt entry sets these two.
             epoch_base: 0,
             is_mirror: false,

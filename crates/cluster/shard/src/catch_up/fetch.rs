@@ -85,7 +85,9 @@ pub(crate) fn serve(
             let rest = usize::try_from(position).ok().and_then(|position| state.get(position..)).unwrap_or_default();
             rest[..rest.len().min(max_bytes)].to_vec()
         }
-        Part::File { replica, piece } => piece.read(disk, &replica.dir(topics), max_bytes)?,
+        Part::File { replica, piece } => piece
+            .read(disk, &replica.dir(topics), max_bytes)
+            .map_err(|err| CorruptAtSource::at(replica.id, piece.base_offset(), &err))?,
     };
     piece.extend_from_slice(&crc32fast::hash(&piece).to_le_bytes());
     Ok(piece.into())
@@ -153,10 +155,15 @@ pub struct CorruptAtSource {
 }
 
 impl CorruptAtSource {
-    fn at(partition: PartitionId, offset: i64, reason: &LogError) -> io::Error {
+    fn at(partition: PartitionId, offset: i64, reason: &impl ToString) -> io::Error {
         let what = reason.to_string();
         io::Error::new(io::ErrorKind::InvalidData, CorruptAtSource { partition, offset, what })
     }
+}
+
+/// Converts an error of the local log. The caller tells a full disk by the error's kind.
+fn io_error(error: LogError) -> io::Error {
+    io::Error::new(if error.is_disk_full() { io::ErrorKind::StorageFull } else { io::ErrorKind::Other }, error)
 }
 
 /// Adds the partition's name to an error.
@@ -232,7 +239,7 @@ impl Fetch<'_> {
             let taken = self.blocking(move |_| match (transfer.take(&bytes), offset) {
                 (Ok(()), _) => Ok(transfer),
                 (Err(err), Some(offset)) if err.is_corruption() => Err(CorruptAtSource::at(partition, offset, &err)),
-                (Err(err), _) => Err(io::Error::other(err)),
+                (Err(err), _) => Err(io_error(err)),
             });
             transfer = taken.await?;
         }
@@ -295,7 +302,7 @@ impl LocalShard {
         let mut size = CopySize::default();
         for (replica, theirs) in logs {
             let ours = replica.find(&self.view);
-            size.add(ours.as_ref().map(|partition| &partition.log), theirs).map_err(io::Error::other)?;
+            size.add(ours.as_ref().map(|partition| &partition.log), theirs).map_err(io_error)?;
         }
         let staged = self.stage.size_bytes(&*self.disk)?;
         let ours: u64 = self.view.all().iter().map(|partition| partition.log.local_bytes()).sum();
@@ -322,7 +329,7 @@ impl LocalShard {
         let ours = replica.find(&self.view);
         let log = ours.as_ref().map(|partition| &partition.log);
         let transfer = Transfer::begin(self.disk.clone(), log, theirs, &self.stage.fetching(replica), &pin.tag());
-        let transfer = transfer.map_err(io::Error::other)?;
+        let transfer = transfer.map_err(io_error)?;
         self.check_space(transfer.room_bytes(), true)?;
         Ok(transfer)
     }

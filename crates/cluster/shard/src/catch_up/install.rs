@@ -64,7 +64,7 @@ impl Machine {
                 epoch_base: placement.epoch_base.epoch,
                 start_offset: record.log.log_start,
                 is_mirror: placement.mirror.is_some(),
-                has_unique_dir: false, // `record.arrival` names the directory
+                is_recreated: false, // `record.arrival` names the directory
             };
             self.create_partition(open, record.arrival, placement.move_state);
         }

@@ -54,9 +54,9 @@ pub struct OpenPartition {
     /// True if the partition gets its records from another cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_mirror: bool,
-    /// True if the partition may have been lost, and begins again. Its earlier files may still wait for their removal.
-    #[serde(rename = "is_recreated", default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_unique_dir: bool,
+    /// True if the partition was lost, and begins again. Files of its earlier life may still wait for their removal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_recreated: bool,
 }
 
 /// New settings for a partition.

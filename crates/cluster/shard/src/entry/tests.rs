@@ -59,7 +59,7 @@ fn open_partition_entries_can_be_read_back() {
         epoch_base: 4,
         start_offset: 5,
         is_mirror: false,
-        has_unique_dir: false,
+        is_recreated: false,
     };
     let open = OpenPartitions { as_of: 6, partitions: vec![open] };
     let (_, Command::Open(read)) = decode(&super::open(0, &open)).unwrap() else { panic!() };

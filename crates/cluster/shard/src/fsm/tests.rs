@@ -134,7 +134,7 @@ fn opening(index: i32) -> OpenPartition {
         epoch_base: 0,
         start_offset: 0,
         is_mirror: false,
-        has_unique_dir: false,
+        is_recreated: false,
     }
 }
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::ClassicGroups;
 use super::group::Group;
 use crate::group_type::GroupType;
+use crate::schema::decode_assignment;
 use crate::store::GroupStore;
 use GroupState::{Empty, Stable};
 
@@ -116,6 +117,15 @@ impl ClassicGroups {
             None if store.contains(group) => Some(describe(&Group::stored_or_new(store, group))),
             None => None,
         }
+    }
+
+    /// Returns the client ids of the members whose last assignment has a partition.
+    pub(crate) fn assignees(&self, topic: &str, index: i32) -> impl Iterator<Item = &str> {
+        let members = self.groups.values().flat_map(|group| group.members.values());
+        let has_it = move |(name, indexes): &(String, Vec<i32>)| name == topic && indexes.contains(&index);
+        let owners =
+            members.filter(move |it| decode_assignment(&it.assignment).is_ok_and(|all| all.iter().any(has_it)));
+        owners.map(|member| member.client_id.as_str())
     }
 
     /// Returns the number of members of each group.

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::PartitionId;
+
+use crate::Context;
 use crate::groups::Groups;
 use crate::store::GroupStore;
 
@@ -42,14 +45,14 @@ impl Groups {
         readers
     }
 
-    /// Returns each group with each wanted topic that its members subscribe to. Unlike [`readers`](Self::readers), it visits no
-    /// offsets.
-    pub fn subscriptions(&self, store: &GroupStore, is_wanted: &dyn Fn(&str) -> bool) -> BTreeSet<(String, String)> {
-        let mut found = BTreeSet::new();
-        for (group, _) in self.sizes(store).into_iter().filter(|(_, members)| *members > 0) {
-            let topics = self.subscribed_topics(store, &group).ok().flatten().unwrap_or_default();
-            found.extend(topics.into_iter().filter(|topic| is_wanted(topic)).map(|topic| (group.clone(), topic)));
-        }
-        found
+    /// Returns the client ids of the members of all groups to which a partition is assigned.
+    pub fn assignees(&self, context: Context<'_>, partition: PartitionId) -> Vec<String> {
+        let Some(topic) = context.cluster.topic_name(partition.topic) else { return Vec::new() };
+        let key = (partition.topic, partition.index);
+        let members = context.store.consumers().flat_map(|(_, group)| group.members.values());
+        let owners =
+            members.filter(|it| it.current.assigned.contains_key(&key) || it.current.revoking.contains_key(&key));
+        let client_ids = owners.map(|member| member.profile.client_id.as_str());
+        client_ids.chain(self.classic.assignees(&topic, partition.index)).map(str::to_owned).collect()
     }
 }

@@ -1,5 +1,6 @@
 //! All ACLs of a cluster, and authorization decisions, which must match those of Kafka's StandardAuthorizer.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -34,7 +35,8 @@ pub enum Verdict {
 pub struct Rules {
     names: Arc<[Names; ResourceType::ALL.len()]>,
     count: usize,
-    denials: usize,
+    /// The deny ACLs once more, so that they can be listed without visiting all others.
+    denials: Arc<BTreeSet<(ResourceType, Pattern, String, Grant)>>,
 }
 
 impl Rules {
@@ -50,7 +52,7 @@ impl Rules {
 
     /// Returns true if any ACL denies something.
     pub fn has_denials(&self) -> bool {
-        self.denials > 0
+        !self.denials.is_empty()
     }
 
     /// Adds an ACL. Returns false if it already exists.
@@ -59,7 +61,9 @@ impl Rules {
         let grants = names.by_pattern_mut(acl.pattern).entry(acl.name.as_str().into()).or_default();
         let is_new = Arc::make_mut(grants).insert(grant(acl));
         self.count += usize::from(is_new);
-        self.denials += usize::from(is_new && acl.permission == Permission::Deny);
+        if acl.permission == Permission::Deny {
+            Arc::make_mut(&mut self.denials).insert((acl.resource, acl.pattern, acl.name.clone(), grant(acl)));
+        }
         is_new
     }
 
@@ -72,7 +76,9 @@ impl Rules {
             names.remove(acl.name.as_str());
         }
         self.count -= usize::from(was_there);
-        self.denials -= usize::from(was_there && acl.permission == Permission::Deny);
+        if acl.permission == Permission::Deny {
+            Arc::make_mut(&mut self.denials).remove(&(acl.resource, acl.pattern, acl.name.clone(), grant(acl)));
+        }
         was_there
     }
 
@@ -125,18 +131,16 @@ impl Rules {
         grants.any(|grant| grant.denies(who, operation))
     }
 
-    /// Returns the names and prefixes for which ACLs deny a client an operation. Visits all ACLs of the type.
+    /// Returns the names and prefixes for which ACLs deny a client an operation. Visits all deny ACLs.
     pub fn denied_names(
         &self,
         who: &Requester<'_>,
         operation: Operation,
         resource: ResourceType,
     ) -> impl Iterator<Item = (Pattern, &str)> {
-        Pattern::ALL.iter().flat_map(move |pattern| {
-            let all = self.names[index_of(resource)].by_pattern(*pattern).iter();
-            all.filter(move |(_, grants)| grants.iter().any(|grant| grant.denies(who, operation)))
-                .map(|(name, _)| (*pattern, &**name))
-        })
+        let matching =
+            self.denials.iter().filter(move |(of, .., grant)| *of == resource && grant.denies(who, operation));
+        matching.map(|(_, pattern, name, _)| (*pattern, name.as_str()))
     }
 
     /// Returns true if the ACLs allow a client the operation on at least one resource of a type, whether or not that

@@ -11,7 +11,7 @@ use crate::management::bindings::{self, Ends};
 use crate::management::cluster::Cluster;
 use crate::management::declarations::{Binding, Declaration};
 use crate::management::json::Arguments;
-use crate::management::request::{Error, Request, Response, Target, exchange_name, name, short};
+use crate::management::request::{Error, Request, Response, Target, exchange_name, existing_name, name, short};
 use crate::reports::ReportRequest;
 
 /// A binding whose ends are in the URL.
@@ -40,10 +40,10 @@ pub(crate) async fn answer(cluster: &Cluster, request: &Request, target: &Target
             (ends.source.clone(), ends.method(&binding.key, binding.arguments.clone(), true))
         }
         ("DELETE", ["queues", vhost, queue, "contents"]) => {
-            (name(vhost, queue)?, DefinitionMethod::PurgeQueue { name: (*queue).into() })
+            (existing_name(vhost, queue)?, DefinitionMethod::PurgeQueue { name: (*queue).into() })
         }
         ("DELETE", ["queues", vhost, queue]) => {
-            let name = name(vhost, queue)?;
+            let name = existing_name(vhost, queue)?;
             cluster.queues.find(&name)?;
             (name, DefinitionMethod::DeleteQueue { name: (*queue).into(), if_unused, if_empty })
         }

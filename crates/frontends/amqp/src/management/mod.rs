@@ -84,7 +84,7 @@ impl Amqp {
                 messages::publish(&cluster, &mut notices, vhost, exchange, &request).await
             }
             ("POST", ["queues", vhost, queue, "get"]) => {
-                messages::get(&cluster, request::name(vhost, queue)?, &request).await
+                messages::get(&cluster, request::existing_name(vhost, queue)?, &request).await
             }
             ("GET", ["overview"]) if target.query.columns == "listeners" => {
                 Ok(Response::ok(&json!({ "listeners": status::listeners(&cluster.amqp) })))

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::management::bindings::{Ends, properties_key};
 use crate::management::cluster::Cluster;
-use crate::management::request::{Error, Query, Response, Target, exchange_name, name};
+use crate::management::request::{Error, Query, Response, Target, exchange_name, existing_name};
 use crate::management::{objects, policies, status, vhosts};
 use crate::reports::{ConnectionReport, QueueReport, ReportRequest, SessionReport};
 
@@ -172,7 +172,7 @@ impl View {
     }
 
     fn queue(&self, vhost: &str, queue: &str) -> Result<&QueueDefinition, Error> {
-        let name = name(vhost, queue)?;
+        let name = existing_name(vhost, queue)?;
         self.check_visible("queue", &name)?;
         self.topology.queue(&name).map(Arc::as_ref).ok_or_else(|| Error::NotFound(format!("no queue {name}")))
     }

@@ -178,10 +178,15 @@ impl From<Error> for Response {
 
 /// Checks the name of a queue or an exchange.
 pub(crate) fn name(vhost: &str, name: &str) -> Result<Name, Error> {
+    existing_name(vhost, short(name)?)
+}
+
+/// Like [`name`], for a queue that is only looked up. The name of a Redis list may be longer.
+pub(crate) fn existing_name(vhost: &str, name: &str) -> Result<Name, Error> {
     if vhost.is_empty() || name.is_empty() {
         return Err(Error::Invalid("a name is empty; in a URL, the virtual host / is written %2F".to_owned()));
     }
-    Ok(Name { vhost: short(vhost)?.into(), name: short(name)?.into() })
+    Ok(Name { vhost: short(vhost)?.into(), name: name.into() })
 }
 
 /// Like [`name`], for an exchange in a URL.

@@ -143,10 +143,10 @@ fn described(
     range: std::ops::Range<usize>,
 ) -> DescribeTopicPartitionsResponseTopic {
     let broker = &context.broker;
-    // A broker that has not reached a majority of the controllers for a while does not know the leaders that the others
-    // may have elected.
+    // A broker that has not reached a majority of the controllers for a while knows only the leaders that it still
+    // reaches. The others may have been replaced.
     let is_cut_off = broker.is_cut_off(image);
-    let is_known = |leader: &model::BrokerId| !is_cut_off || *leader == broker.id();
+    let is_known = |leader: &model::BrokerId| !is_cut_off || !broker.has_lost(*leader);
     let partitions = topic.numbered().skip(range.start).take(range.len()).filter_map(|(index, place)| {
         let Leadership { leader, epoch, replicas, in_sync } = broker.leadership(image, topic, index)?;
         let partition = DescribeTopicPartitionsResponsePartition::default()

@@ -278,8 +278,8 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.peer.disconnected.stop();
         self.broker.queues.close_share_sessions_of(&self.peer);
+        self.broker.queues.release_lanes_of(&self.peer);
         self.broker.groups.miss_members_of(&self.peer.memberships);
     }
 }

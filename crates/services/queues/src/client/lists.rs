@@ -24,6 +24,14 @@ pub(super) const DELETION_BACKOFF: Duration = Duration::from_millis(10);
 /// The maximum number of those pauses in a push.
 const MAX_ATTEMPTS: usize = 500;
 
+/// The handling of a missing list whose [plain topic](plain_topic) has records.
+enum IfPlain {
+    /// Creates the list, for a command that removes messages.
+    Adopt,
+    /// Returns an error, for a command that must not change a topic.
+    Fail,
+}
+
 /// Messages that a client has taken from a list. They are held until it [finishes](QueueClient::finish) them, or
 /// [puts them back](QueueClient::put_back).
 #[must_use]
@@ -94,22 +102,21 @@ impl QueueClient {
         Ok(bounds.iter().any(|(_, offsets)| !offsets.is_empty()))
     }
 
-    /// Returns a list, or `None` if it is empty because it is missing. A missing list whose plain topic has records is created
-    /// for a command that `removes` messages, and is an error for any other, which must not change a topic.
-    async fn list_or_adopt(
+    /// Returns a list, or `None` if it is empty because it is missing.
+    async fn find_list(
         &self,
         name: &Name,
         operation: Operation,
-        removes: bool,
+        if_plain: IfPlain,
     ) -> Result<Option<Queue>, ClientError> {
         if let Some(queue) = self.list(name, operation)? {
             return Ok(Some(queue));
         }
         if self.has_plain_records(name).await? {
-            if !removes {
-                return Err(ClientError::PlainTopic(name.clone()));
+            match if_plain {
+                IfPlain::Adopt => self.create_list(name, None).await?,
+                IfPlain::Fail => return Err(ClientError::PlainTopic(name.clone())),
             }
-            self.create_list(name, None).await?;
         }
         self.list(name, operation) // another client may have created it meanwhile
     }
@@ -168,7 +175,7 @@ impl QueueClient {
 
     /// Returns the number of a list's ready messages. That does not count as a use.
     pub async fn length(&self, name: &Name) -> Result<u64, ClientError> {
-        let Some(queue) = self.list_or_adopt(name, Operation::Describe, false).await? else { return Ok(0) };
+        let Some(queue) = self.find_list(name, Operation::Describe, IfPlain::Fail).await? else { return Ok(0) };
         Ok(self.ask(&queue, Request::Count { is_use: false }).await?.ready)
     }
 
@@ -177,7 +184,7 @@ impl QueueClient {
         names.iter().try_for_each(|name| self.list(name, Operation::Read).map(drop))?; // a denial changes none
         let mut cleared = 0;
         for name in names {
-            self.list_or_adopt(name, Operation::Read, true).await?;
+            self.find_list(name, Operation::Read, IfPlain::Adopt).await?;
             match self.purge_by(name, Request::Clear).await {
                 Err(ClientError::NoQueue(_)) => {}
                 purged => cleared += purged?.min(1),
@@ -192,8 +199,8 @@ impl QueueClient {
     }
 
     async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
-        let removes = !matches!(selection, Selection::Range { .. });
-        let Some(queue) = self.list_or_adopt(name, Operation::Read, removes).await? else { return Ok(None) };
+        let if_plain = if matches!(selection, Selection::Range { .. }) { IfPlain::Fail } else { IfPlain::Adopt };
+        let Some(queue) = self.find_list(name, Operation::Read, if_plain).await? else { return Ok(None) };
         let from = self.readable(queue)?;
         self.check_deliverable(&from)?;
         let reply = self.ask(from.queue(), Request::Select(selection)).await?;

@@ -127,6 +127,7 @@ impl QueueClient {
         let by_alias = |alias: &str| permissions.may_by_alias(operation, alias, topic);
         let is_allowed = permissions.may(operation, ResourceType::Topic, topic)
             || name.bare().is_some_and(by_alias)
+            || name.unescaped().is_some_and(|key| key.bare().is_some_and(by_alias))
             || by_alias(&path());
         (is_allowed && !permissions.denies_queue(operation, name))
             || (self.acts_as_administrator && permissions.may(Operation::Alter, ResourceType::Cluster, CLUSTER))

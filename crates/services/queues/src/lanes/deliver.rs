@@ -93,7 +93,7 @@ impl Lane {
                 return Err(err);
             }
         };
-        self.held().add(&limit.disconnected, first..first + messages.len() as i64, until);
+        self.held().records.extend((first..).zip(&messages).map(|(at, _)| (at, until)));
         limit.held += messages.len();
         self.batch(first, &messages).map(Some)
     }

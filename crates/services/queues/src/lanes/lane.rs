@@ -2,12 +2,11 @@
 //! log has only references to these records.
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
-use node::{LedPartition, Stop};
+use node::LedPartition;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
@@ -34,20 +33,11 @@ pub(super) struct Lane {
 pub(super) struct Held {
     /// The id of the consumer's connection.
     pub(super) connection: Option<u64>,
-    /// The end of the connection that got the last records, and the lane offset since which no other got any.
-    pub(super) receiver: Option<(Arc<Stop>, i64)>,
     /// The lane offset of each record, and the time at which its lock expires.
     pub(super) records: VecDeque<(i64, Instant)>,
 }
 
 impl Held {
-    /// Notes that a connection has got the records at these lane offsets.
-    pub(super) fn add(&mut self, disconnected: &Arc<Stop>, offsets: Range<i64>, until: Instant) {
-        self.receiver.take_if(|(other, _)| !Arc::ptr_eq(other, disconnected));
-        self.receiver.get_or_insert((disconnected.clone(), offsets.start));
-        self.records.extend(offsets.map(|offset| (offset, until)));
-    }
-
     /// Returns the number of records that `connection` holds with unexpired locks. This is 0 if another connection
     /// holds the lane's records.
     pub(super) fn count_of(&self, connection: u64, now: Instant) -> usize {

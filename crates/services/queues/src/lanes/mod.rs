@@ -15,7 +15,7 @@
 //! |---|---|
 //! | `lane`, `deliver`, `commit` | one partition of a queue; delivering and acknowledging its records |
 //! | `deliveries` | reads from a lane's log which records it has delivered |
-//! | `departures` | releases the records of a group whose last worker has gone |
+//! | `departures` | releases the records of a worker that has gone |
 //! | `fetch` | answers fetch requests for lanes |
 //! | `prefetch` | limits the records that one consumer holds across all its lanes |
 //! | `source` | asks the leaders of the source topic to acquire, acknowledge or release records |

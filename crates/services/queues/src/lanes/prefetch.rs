@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use access::Client;
 use model::PartitionId;
-use node::{Stop, prefetch_of};
+use node::prefetch_of;
 use tokio::time::Instant;
 
 use crate::lanes::lane::Lane;
@@ -20,7 +20,6 @@ pub(super) struct PrefetchLimit {
     pub(super) lane: Arc<Lane>,
     /// The id of the consumer's connection.
     pub(super) connection: u64,
-    pub(super) disconnected: Arc<Stop>,
     pub(super) worker: Worker,
     pub(super) client: ClientTag,
     /// The maximum number of records that the consumer may hold.
@@ -53,7 +52,6 @@ impl Queues {
         let limit = PrefetchLimit {
             lane: lane.clone(),
             connection: client.peer.connection,
-            disconnected: client.peer.disconnected.clone(),
             worker: Worker::new(client.id, client.peer.address.ip()),
             client: ClientTag::of(client.id),
             prefetch,

@@ -29,7 +29,7 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(2);
 /// The backoff after a request to a leader has failed.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// A request to the leader of source partitions (`Take`, `Settle`, `Renew`, `Wait`), or to the leader of a lane (the others).
+/// A request to the leader of source partitions (`Take`, `Settle`, `Renew`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
     Take {
@@ -74,10 +74,6 @@ pub(crate) enum Order {
         client: Option<ClientTag>,
     },
     Clear {
-        lane: PartitionId,
-    },
-    /// Earlier versions reject it.
-    Release {
         lane: PartitionId,
     },
 }
@@ -250,7 +246,6 @@ impl Queues {
             Order::Commit { lane, offset, client } => {
                 Box::pin(self.commit_lane(lane, offset, client)).await.map(|()| Vec::new())
             }
-            Order::Release { lane } => Box::pin(self.lane(lane)?.release_abandoned(self)).await.map(|()| Vec::new()),
             Order::Clear { lane } => self.lane(lane)?.clear(self).await.map(|()| Vec::new()),
         }
     }

@@ -401,17 +401,62 @@ fn status_says_that_bad_disks_leave_the_controller_without_a_majority() {
 }
 
 #[test]
+fn status_says_that_a_full_disk_and_a_dead_broker_leave_no_majority() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        context.fleet.nodes()[0].leave_free(3 << 20);
+        sleep(BALANCING_TIME).await;
+        assert!(!super::operator::status(&context).await.contains("majority"));
+        context.fleet.nodes()[1].down(Down::Kill).await;
+        sleep(BALANCING_TIME).await;
+        let status = super::operator::status(&context).await;
+        assert!(status.contains("of the partitions can't be written") && !status.contains("metadata"), "{status}");
+    });
+}
+
+/// Returns five brokers, of which 1 and 2 are dead. So broker 3 is the controller's last voter.
+async fn cluster_without_controller() -> Context {
+    let context = cluster(1, 5, &[]).await;
+    assert!(start_all(&context, &context.fleet.nodes()[3..], "to join").await);
+    create(&context, "orders", 10, 3).await;
+    sleep(BALANCING_TIME).await;
+    assert_eq!(context.fleet.nodes()[0].broker().unwrap().image().controllers(), [1, 2, 3].map(BrokerId));
+    all_down(&context.fleet.nodes()[..2], Down::Kill).await;
+    sleep(BALANCING_TIME).await;
+    context
+}
+
+#[test]
+fn shards_with_a_majority_serve_without_the_controller_also_after_restarts() {
+    for (restarted, how) in [(2, Down::Kill), (2, Down::Stop), (3, Down::Kill), (4, Down::PowerCut)] {
+        in_simulated_time(1, async {
+            let context = cluster_without_controller().await;
+            let node = &context.fleet.nodes()[restarted];
+            node.down(how).await;
+            assert!(start_all(&context, slice::from_ref(node), "without a controller").await);
+            sleep(BALANCING_TIME).await;
+            let state = status::fetch(&context).await.unwrap();
+            let mut working = BTreeSet::new();
+            for partition in &state.topics.iter().find(|topic| topic.name == "orders").unwrap().partitions {
+                let has_majority = partition.replicas.iter().filter(|id| id.0 > 2).count() >= 2;
+                assert_eq!(partition.leader.is_some(), has_majority, "{restarted} {how:?}: {partition:?}");
+                working.extend(has_majority.then_some(partition.index));
+            }
+            assert!(!working.is_empty());
+            assert!(
+                heal::are_written_within(&context, |it| working.contains(&it.index), None, heal::RECOVERY_TIMEOUT)
+                    .await
+            );
+        });
+    }
+}
+
+#[test]
 fn new_idempotent_producers_start_while_the_controller_has_no_majority() {
     in_simulated_time(1, async {
-        let (context, _) = balanced_cluster(5).await;
-        let nodes = context.fleet.nodes();
-        let voters = nodes[0].broker().unwrap().image().controllers().to_vec();
-        for voter in &voters[..2] {
-            nodes[voter.0 as usize - 1].down(Down::Kill).await;
-        }
-        sleep(BALANCING_TIME).await;
+        let context = cluster_without_controller().await;
         let mut ids = BTreeSet::new();
-        for node in nodes.iter().filter(|node| node.is_up()) {
+        for node in &context.fleet.nodes()[2..] {
             let mut connection = Connection::open(&context, &address(node.id()), "producer").unwrap();
             for _ in 0..2_000 {
                 let request = InitProducerIdRequest::default().with_transactional_id(None);

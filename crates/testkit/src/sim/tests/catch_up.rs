@@ -1,9 +1,11 @@
 //! A broker that was offline for so long that it copies its leader's state, under a rate limit.
 
+use std::path::Path;
 use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use disk::Disk;
 use model::ErrorCode;
 
 use super::operator::{cluster, create, set, status, until};
@@ -130,4 +132,24 @@ fn status_advises_a_repair_only_without_a_majority_of_the_disks() {
         wiped.start(Duration::from_secs(3)).await;
         assert!(status(&context).await.contains("--lost-brokers"));
     });
+}
+
+#[test]
+fn a_copy_ends_although_a_file_of_the_leader_is_missing_or_unreadable() {
+    for (extension, is_missing) in [(".log", true), (".log", false), (".index", true), (".index", false)] {
+        in_simulated_time(1, async {
+            let Copying { context, leader, .. } = copying().await;
+            let disk = leader.disk();
+            let dir = Path::new("data/topics/large");
+            let dir = dir.join(&disk.list(dir).unwrap()[0].name);
+            let files = disk.list(&dir).unwrap().into_iter().filter(|file| file.name.ends_with(extension));
+            let file = dir.join(files.map(|file| file.name).max().unwrap());
+            if is_missing {
+                disk.remove_file(&file).unwrap();
+            } else {
+                disk.fail_reads(file.to_str().unwrap(), 0..u64::MAX);
+            }
+            assert!(until_copied(&context).await < 4 * AT_THE_LIMIT, "{extension} {is_missing}");
+        });
+    }
 }

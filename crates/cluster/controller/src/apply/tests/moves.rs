@@ -47,7 +47,7 @@ fn a_partition_lives_where_it_was_until_it_has_arrived() {
     assert_eq!(trial.image().partition(partition(0)), Some(&PartitionImage::new(RaftGroupId(1))));
 
     assert_eq!(arrive(&mut trial, 0, move_id), Ok(()));
-    let there = PartitionImage { shard: RaftGroupId(3), base_epoch: 7, is_pinned: false };
+    let there = PartitionImage { base_epoch: 7, has_moved: true, ..PartitionImage::new(RaftGroupId(3)) };
     assert_eq!(trial.image().partition(partition(0)), Some(&there));
     assert_eq!(under_way(&trial, 0), None);
     assert_eq!(trial.image().shard(RaftGroupId(3)).map(|shard| shard.partitions), Some(1));

@@ -29,7 +29,11 @@ pub(super) struct Job {
 
 impl Protocols<'_> {
     pub(super) async fn produce(&self, body: &str) -> Answer<()> {
-        let topic = self.client.topic_or_create(&self.topic()).await?;
+        self.produce_to(&self.topic(), body).await
+    }
+
+    pub(super) async fn produce_to(&self, topic: &str, body: &str) -> Answer<()> {
+        let topic = self.client.topic_or_create(topic).await?;
         let mut producer = Producer::start(self.client.clone(), topic, ProducerOptions::default()).await?;
         let (key, value) = (Some(KEY.as_bytes()), Some(body.as_bytes()));
         producer.send(Record { key, value, ..Record::default() }).await?;

@@ -6,12 +6,14 @@ use bytes::Bytes;
 use disk::Disk;
 use futures::future::join_all;
 use model::BrokerId;
-use security::Permission;
+use queue_spec::Name;
+use security::{Operation, Permission, ResourceType};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 use wire::messages::alter_configs_request::AlterConfigsResource;
 use wire::messages::join_group_request::JoinGroupRequestProtocol;
-use wire::messages::{AlterConfigsRequest, GroupId, JoinGroupRequest};
+use wire::messages::sync_group_request::SyncGroupRequestAssignment;
+use wire::messages::{AlterConfigsRequest, GroupId, JoinGroupRequest, SyncGroupRequest};
 
 use super::kafka::acl;
 use super::plan::{Feature, Origin, Plan, Verdict, Via};
@@ -22,6 +24,9 @@ use crate::sim::run::{in_simulated_time, start_all};
 use crate::sim::tests::operator::until;
 use crate::sim::topics::Topic;
 use crate::sqs::SqsClient;
+
+/// The `client.id` of [`Protocols`](super::protocols::Protocols).
+const CLIENT_ID: &str = "tidelog";
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -335,52 +340,119 @@ fn a_denial_of_a_queue_covers_its_group_and_changes_of_its_own_topic() {
 }
 
 #[test]
-fn a_denial_of_a_missing_list_covers_the_topic_that_it_would_take_over() {
-    let denials = ["shop:jobs", "shop:*", "/%2F/shop:jobs", "/%2F/shop:*"];
-    for name in denials.iter().chain(&["shop:job", "shops:*", "/other/*"]) {
-        with_queue_of(Origin::List, 1, &[Feature::OddName], async |player| {
-            let at = player.at(0);
-            assert!(at.client.topic(&at.topic()).await.is_err(), "the list is missing");
-            at.client.add_acls(&[acl(name, Permission::Deny)]).await.unwrap();
-            assert_eq!(at.send(Via::Kafka, 1).await.is_err(), denials.contains(name), "{name}");
-        });
-    }
-}
-
-/// Makes a client the only member of a classic group that subscribes to the queue, for ten seconds or until it is dropped.
-async fn join(player: &Player<'_>, group: &'static str) -> Connection {
-    player.at(0).client.committed(group).await.unwrap(); // starts the coordinator
-    let subscription = Bytes::from_static(b"\0\0\0\0\0\x01\0\x04jobs\0\0\0\0");
-    let protocols = vec![JoinGroupRequestProtocol::default().with_name("range".into()).with_metadata(subscription)];
-    let request = JoinGroupRequest::default()
-        .with_group_id(GroupId(group.into()))
-        .with_session_timeout_ms(10_000)
-        .with_rebalance_timeout_ms(10_000)
-        .with_protocol_type("consumer".into())
-        .with_protocols(protocols);
-    for address in player.context.fleet.addresses() {
-        let mut connection = Connection::open(&player.context, address, group).unwrap();
-        if connection.call(3, &request).await.unwrap().error_code == 0 {
-            return connection;
+fn a_denial_of_a_list_holds_for_any_key_and_while_the_list_is_missing() {
+    let keys = [
+        ("jobs", ["jobs", "/%2F/jobs", "/%2F/jo*"]),
+        ("shop:jobs", ["shop:jobs", "shop:*", "/%2F/shop*"]),
+        ("shop:a\tb", ["shop:a*", "shop:*", "/%2F/shop:*"]),
+        ("amq.jobs", ["amq.jobs", "amq.*", "/%2F/amq.jobs"]),
+    ];
+    for (key, denials) in keys {
+        let names = denials.iter().chain(&["shop:job", "shops:*", "/other/*"]);
+        for (name, exists) in names.flat_map(|name| [(name, true), (name, false)]) {
+            with_queue_of(Origin::List, 1, &[], async |player| {
+                let (at, is_denied) = (player.at(0), denials.contains(name));
+                if exists {
+                    at.redis(&["LPUSH", key, "1"]).await.unwrap();
+                }
+                at.client.add_acls(&[acl(name, Permission::Deny)]).await.unwrap();
+                let topic = Name::of_key("/".into(), key.as_bytes()).topic_name();
+                assert_eq!(at.produce_to(topic.as_str(), "2").await.is_err(), is_denied, "{key} {name} {exists}");
+                assert_eq!(at.redis(&["RPOP", key]).await.is_err(), is_denied, "{key} {name} {exists}");
+                if is_denied && !exists {
+                    at.redis(&["LPUSH", topic.as_str(), "3"]).await.expect_err("it would take the name of the topic");
+                }
+            });
         }
     }
-    panic!("no broker coordinates {group}");
 }
 
 #[test]
-fn the_job_of_the_last_kafka_worker_is_released_when_that_is_dead() {
-    for (brokers, is_dead) in [(1, true), (1, false), (3, true), (3, false)] {
+fn a_denial_of_all_queues_covers_no_kafka_topic() {
+    with_queue_of(Origin::List, 1, &[], async |player| {
+        let at = player.at(0);
+        at.client.add_acls(&[acl("/%2F/*", Permission::Deny)]).await.unwrap();
+        at.produce_to("orders", "1").await.unwrap();
+    });
+}
+
+#[test]
+fn an_acl_allows_a_percent_encoded_key_by_its_own_name() {
+    with_queue_of(Origin::List, 1, &[], async |player| {
+        let at = player.at(0);
+        at.client.add_acls(&[acl("shop:*", Permission::Allow)]).await.unwrap();
+        at.client.remove_acls(&admin::filter_of(acl("*", Permission::Allow))).await.unwrap();
+        at.client
+            .add_acls(&[admin::rule_of("other", ResourceType::Topic, "*", Operation::All, Permission::Allow)])
+            .await
+            .unwrap();
+        at.redis(&["LPUSH", "shop:a\tb", "1"]).await.unwrap();
+        at.redis(&["LPUSH", "shot:a\tb", "1"]).await.unwrap_err();
+    });
+}
+
+#[test]
+fn the_command_line_manages_a_list_with_a_long_key() {
+    with_queue_of(Origin::List, 1, &[], async |player| {
+        let (at, key) = (player.at(0), "k".repeat(4096));
+        at.redis(&["LPUSH", &key, "1"]).await.unwrap();
+        let queue = admin::Queue::find(&at.client, None, &key).await.unwrap();
+        queue.purge(&at.client).await.unwrap();
+        assert_eq!(at.redis(&["LLEN", &key]).await.unwrap().as_deref(), Some("0"));
+        queue.delete(&at.client).await.unwrap();
+    });
+}
+
+/// Makes a client the only member of a classic group, with one lane of the queue, for ten seconds.
+async fn join(player: &Player<'_>, client_id: &'static str, lane: u8) {
+    player.at(0).client.committed("workers").await.unwrap(); // starts the coordinator
+    let subscription = Bytes::from_static(b"\0\0\0\0\0\x01\0\x04jobs\0\0\0\0");
+    let assignment = Bytes::from([&b"\0\0\0\0\0\x01\0\x04jobs\0\0\0\x01\0\0\0"[..], &[lane, 0, 0, 0, 0]].concat());
+    let protocols = vec![JoinGroupRequestProtocol::default().with_name("range".into()).with_metadata(subscription)];
+    let request = JoinGroupRequest::default()
+        .with_group_id(GroupId("workers".into()))
+        .with_group_instance_id(Some("static".into())) // it outlasts its connection
+        .with_session_timeout_ms(10_000)
+        .with_protocol_type("consumer".into())
+        .with_protocols(protocols);
+    for address in player.context.fleet.addresses() {
+        let mut connection = Connection::open(&player.context, address, client_id).unwrap();
+        let joined = connection.call(5, &request).await.unwrap();
+        if joined.error_code == 0 {
+            let own = SyncGroupRequestAssignment::default().with_member_id(joined.member_id.clone());
+            let sync = SyncGroupRequest::default()
+                .with_group_id(request.group_id)
+                .with_generation_id(joined.generation_id)
+                .with_member_id(joined.member_id)
+                .with_assignments(vec![own.with_assignment(assignment)]);
+            return assert_eq!(connection.call(3, &sync).await.unwrap().error_code, 0);
+        }
+    }
+    panic!("no broker is the coordinator");
+}
+
+#[test]
+fn the_job_of_a_kafka_worker_is_released_when_it_has_neither_a_connection_nor_its_lane() {
+    let members = [None, Some((CLIENT_ID, 0)), Some((CLIENT_ID, 1)), Some(("other", 0))];
+    let cases = members.into_iter().flat_map(|member| [(member, true), (member, false)]);
+    for (brokers, (member, is_connected)) in cases.flat_map(|case| [(1, case), (3, case)]) {
         with_queue_of(Origin::Share, brokers, &[], async |player| {
             sleep(10 * SECOND).await; // leaders move
             let (at, worker) = (player.at(0), player.at(0));
             at.send(Via::Kafka, 1).await.unwrap();
-            // A live worker belongs to another group than the one that loses its member.
-            let member = join(&player, "workers").await;
+            if let Some((client_id, lane)) = member {
+                join(&player, client_id, lane).await;
+            }
             assert_eq!(worker.fetch_from_lane(0).await.unwrap().unwrap().number, 1);
-            sleep(2 * SECOND).await;
-            let _alive = (!is_dead).then_some(worker);
-            drop(member);
-            assert_eq!(at.receive(Via::Cli, 20, Verdict::Accept).await.unwrap(), is_dead.then_some(1));
+            let _connection = is_connected.then_some(worker);
+            let soon = at.receive(Via::Cli, 5, Verdict::Accept).await.unwrap();
+            let later = at.receive(Via::Cli, 15, Verdict::Accept).await.unwrap();
+            let expected = match member {
+                _ if is_connected => (None, None),
+                Some((CLIENT_ID, 0)) => (None, Some(1)),
+                _ => (Some(1), None),
+            };
+            assert_eq!((soon, later), expected, "{brokers} {member:?} {is_connected}");
         });
     }
 }
