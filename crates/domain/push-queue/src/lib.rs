@@ -32,6 +32,7 @@ mod gateway;
 mod lease;
 mod list;
 mod message;
+mod meter;
 mod options;
 mod progress;
 mod protocol;
@@ -45,6 +46,7 @@ pub use message::{
     DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, Group, ID_HEADER, Message, POLICY_TTL_HEADER, PRIORITY_HEADER,
     TTL_HEADER,
 };
+pub use meter::Meter;
 pub use options::{Deduplication, Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};
 pub use protocol::{

@@ -7,14 +7,17 @@
 //! |---|---|
 //! | `in_flight` | [`InFlight`], the live state at the leader of a partition |
 //! | `store` | [`ShareStore`], the replicated state |
+//! | `viewers` | [`Viewer`], the tools that must not fetch from a queue |
 //! | [`schema`] | the records of `__share_group_state` |
 
 mod in_flight;
 pub mod schema;
 mod store;
+mod viewers;
 
 pub use in_flight::{
     AcknowledgedBatch, Acknowledgement, Acquired, Acquirer, Failure, Failures, InFlight, Lock, MAX_LATER, Now, Order,
     Pause, ShareLimits, Stored, Traits, Undeliverable,
 };
 pub use store::{Delivery, LaterRecord, ShareKey, ShareState, ShareStore, StateBatch};
+pub use viewers::Viewer;

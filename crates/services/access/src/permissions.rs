@@ -109,7 +109,8 @@ impl Permissions<'_> {
 
     /// Returns true if a deny ACL covers a list that would take over this topic. An idle list is missing most of the time.
     fn denies_missing_queue(&self, operation: Operation, topic: &str) -> bool {
-        let may_be_taken = self.image.topic(topic).is_none_or(|it| it.partitions.len() == 1) && !topic.starts_with('_');
+        let may_be_taken = self.image.topic(topic).is_none_or(|it| it.partitions.len() == 1)
+            && (!topic.starts_with('_') || Name::has_suffix(topic));
         let covers = |(pattern, name): (Pattern, &str)| {
             let name = Name::from_path(name).unwrap_or_else(|| Name::in_default_vhost(name));
             let escaped = name.escaped();

@@ -13,6 +13,7 @@ impl Broker {
             kinds::ENLIST => transactions::EnlistRequest::serve(&self.transactions, body).await,
             kinds::END_TRANSACTION => transactions::EndInShard::serve(&self.transactions, body).await,
             kinds::OPEN_TRANSACTION => transactions::HasOpenRequest::serve(&self.transactions, body).await,
+            kinds::ASSIGNEES => groups::FindAssignees::serve(&self.groups, body).await,
             kinds::APPEND => partitions::AppendRequest::serve(&self.partitions, body).await,
             kinds::SCHEMAS => partitions::FindUnknown::serve(&self.partitions, body).await,
             kinds::LOG_BOUNDS => partitions::LogBounds::serve(&self.partitions, body).await,
@@ -22,7 +23,6 @@ impl Broker {
             | kinds::SHARE_STATE
             | kinds::CHANGE_GROUP
             | kinds::LOCK_QUEUE
-            | kinds::ASSIGNEES
             | kinds::QUEUE
             | kinds::ENVELOPES
             | kinds::PUBLISH => self.queues.answer_call(kind, body).await,

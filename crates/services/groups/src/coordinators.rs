@@ -146,21 +146,6 @@ impl Groups {
         state.consult(self, |groups, context| groups.readers(context.store, topics)).ok_or(ErrorCode::NotCoordinator)
     }
 
-    /// Returns the client ids of the members that have a partition, in the groups of these partitions of `__consumer_offsets`.
-    pub fn assignees(
-        self: &Arc<Self>,
-        coordinators: &[PartitionId],
-        partition: PartitionId,
-    ) -> Result<Vec<String>, ErrorCode> {
-        let mut client_ids = Vec::new();
-        for coordinator in coordinators {
-            let state = self.coordinator(*coordinator)?.state;
-            let found = state.consult(self, |groups, context| groups.assignees(context, partition));
-            client_ids.extend(found.ok_or(ErrorCode::NotCoordinator)?);
-        }
-        Ok(client_ids)
-    }
-
     /// Starts the coordinators of all partitions that this broker leads, so that members' sessions expire even if no
     /// request arrives. Forgets those that have ended.
     pub(crate) fn start_coordinators(self: &Arc<Self>) {
@@ -182,7 +167,7 @@ impl Groups {
 
     /// Returns the coordinator of a partition of `__consumer_offsets` that this broker leads. Starts it if none runs
     /// in this term.
-    fn coordinator(self: &Arc<Self>, partition: PartitionId) -> Result<Coordinator, ErrorCode> {
+    pub(crate) fn coordinator(self: &Arc<Self>, partition: PartitionId) -> Result<Coordinator, ErrorCode> {
         let led = self.led_at(partition).map_err(|_| ErrorCode::NotCoordinator)?;
         let mut actors = self.actors.lock();
         let is_valid = |running: &&Coordinator| running.state.partition.holds(self) && !running.inbox.is_closed();

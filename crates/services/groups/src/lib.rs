@@ -11,10 +11,12 @@
 //! | `topics`, `deletions` | the committed offsets, without those of deleted topics |
 //! | `memberships`, `departures` | detect dead members of classic groups early |
 //! | `queue_groups` | protects the groups in which queues store their progress |
+//! | `assignees` | finds the members that have a partition, in all groups |
 //! | `streams` | the internal topics of Kafka Streams |
 //! | `progress` | the members and offsets of groups, for metrics |
 
 mod actor;
+mod assignees;
 mod cluster;
 mod coordinators;
 mod deletions;
@@ -27,6 +29,7 @@ mod state_machine;
 mod streams;
 mod topics;
 
+pub use assignees::FindAssignees;
 pub use coordinators::follow_leadership;
 pub use deletions::Topics;
 pub use memberships::Memberships;

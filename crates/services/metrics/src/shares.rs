@@ -14,7 +14,8 @@ use futures::future::join_all;
 use groups::GroupProgress;
 use model::{PartitionId, TopicName};
 use node::is_queue;
-use queues::{Described, Meter};
+use push_queue::Meter;
+use queues::Described;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 

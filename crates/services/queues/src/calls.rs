@@ -7,7 +7,6 @@ use futures::future::{BoxFuture, FutureExt, ready};
 use node::{PeerRequest, kinds};
 use peer::Message;
 
-use crate::lanes::departures::FindAssignees;
 use crate::lanes::source::Order;
 use crate::push::publisher::Publish;
 use crate::push::transport::Envelopes;
@@ -27,7 +26,6 @@ impl Queues {
             kinds::SHARE_STATE => ShareStates::serve(self, body).boxed(),
             kinds::CHANGE_GROUP => ChangeGroup::serve(self, body).boxed(),
             kinds::LOCK_QUEUE => LockQueue::serve(self, body).boxed(),
-            kinds::ASSIGNEES => FindAssignees::serve(self, body).boxed(),
             kinds::PUBLISH => Publish::serve(self, body).boxed(),
             kinds::QUEUE => Order::serve(self, body).boxed(),
             kinds::ENVELOPES => Envelopes::serve(self, body).boxed(),

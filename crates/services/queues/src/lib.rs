@@ -52,8 +52,6 @@ pub use group_offsets::{CommitErrors, DeletedOffsets};
 pub use lanes::Lanes;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
-pub use lanes::viewers::Viewer;
-pub use push::meter::Meter;
 pub use push::routes::RouteProblem;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};

@@ -44,12 +44,12 @@ use amqp_routing::{Change, Topology};
 use buffers::Buffers;
 use controller::AMQP_VERSION;
 use error::ClientError;
+use node::LeaseEpoch;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
 use quotas::Throttles;
 use tokio::sync::{mpsc, watch};
 
 use crate::push::Unavailable;
-use crate::push::lease::LeaseEpoch;
 use crate::push::pool::Usage;
 use crate::service::Queues;
 

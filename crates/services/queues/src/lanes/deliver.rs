@@ -46,7 +46,7 @@ impl Lane {
     /// is the consumer's fetch offset in the lane. Records that the lane has already delivered at or after `offset` are
     /// released first.
     pub(super) async fn deliver(
-        &self,
+        self: &Arc<Self>,
         service: &Arc<Queues>,
         offset: i64,
         limit: &mut PrefetchLimit,
@@ -68,7 +68,9 @@ impl Lane {
         let max_count = {
             let mut held = self.held();
             let before = held.count_of(limit.connection, now);
-            held.connection = Some(limit.connection);
+            if held.connection.replace(limit.connection) != Some(limit.connection) {
+                model::spawn(self.clone().note_worker(service.clone(), limit.client));
+            }
             held.records.retain(|(at, until)| *at < offset && *until > now);
             limit.for_next_lane(before, held.records.len())
         };

@@ -13,11 +13,11 @@ use model::{ErrorCode, PartitionId, TopicId};
 use node::is_queue;
 use partitions::{Fetched, PartitionRead, Read, Reader, read_once};
 use shard::Wait;
+use share::Viewer;
 use tokio::time::{Instant, timeout_at};
 
 use crate::lanes::lane::Lane;
 use crate::lanes::prefetch::PrefetchLimit;
-use crate::lanes::viewers::Viewer;
 use crate::service::Queues;
 
 /// The maximum time that a fetch waits at the prefetch limit if the client commits on the same connection, as Sarama
@@ -144,7 +144,12 @@ impl Queues {
         limits
     }
 
-    async fn read_lane(self: &Arc<Self>, lane: &Lane, requested: &PartitionRead, limit: &mut PrefetchLimit) -> Read {
+    async fn read_lane(
+        self: &Arc<Self>,
+        lane: &Arc<Lane>,
+        requested: &PartitionRead,
+        limit: &mut PrefetchLimit,
+    ) -> Read {
         let batch = match lane.deliver(self, requested.offset, limit).await {
             Ok(batch) => batch,
             Err(error) => return Read::failed(error),

@@ -10,6 +10,8 @@ use node::LedPartition;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
+use crate::lanes::reference::ClientTag;
+
 /// A lane at its leader.
 pub(super) struct Lane {
     /// The name of the queue, and of its share group.
@@ -33,6 +35,8 @@ pub(super) struct Lane {
 pub(super) struct Held {
     /// The id of the consumer's connection.
     pub(super) connection: Option<u64>,
+    /// The consumer's client id, if a group had assigned the lane to it when it began to fetch.
+    pub(super) member: Option<ClientTag>,
     /// The lane offset of each record, and the time at which its lock expires.
     pub(super) records: VecDeque<(i64, Instant)>,
 }

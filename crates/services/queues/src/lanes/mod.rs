@@ -21,7 +21,6 @@
 //! | `source` | asks the leaders of the source topic to acquire, acknowledge or release records |
 //! | `take` | acquires and decodes records at a leader of the source topic |
 //! | `reference` | the records in a lane's log |
-//! | `viewers` | recognizes topic viewers, which must not fetch from a queue |
 
 pub(crate) mod commit;
 pub(crate) mod deliver;
@@ -33,7 +32,6 @@ pub(crate) mod prefetch;
 pub(crate) mod reference;
 pub(crate) mod source;
 pub(crate) mod take;
-pub(crate) mod viewers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -11,10 +11,8 @@
 //! | `reads` | the running reads of a queue |
 //! | `pool` | the limits that all queues or connections share |
 //! | `drops` | counts and logs dropped messages |
-//! | `meter` | the figures and rates of a queue |
 //! | `dead_letters`, `routes` | forwards discarded messages to other queues; decides if a queue takes them |
 //! | `transport` | ordered delivery of commands and events between brokers |
-//! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides whether this broker may serve clients |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
 //! | `relay`, `publisher` | pushes the records of a share group; stores the messages that are sent to it |
@@ -24,9 +22,7 @@
 pub(crate) mod awaited;
 pub(crate) mod dead_letters;
 pub(crate) mod drops;
-pub(crate) mod lease;
 pub(crate) mod log;
-pub(crate) mod meter;
 pub(crate) mod owner;
 pub(crate) mod pool;
 pub(crate) mod presence;
@@ -48,16 +44,14 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use controller::{ClusterImage, TopicImage};
-use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
-use node::Node;
-use push_queue::{Command, Gateway, QueueId, Receipt, RunningLease, Streams, Transport};
+use node::{Node, PauseLease};
+use push_queue::{Command, Gateway, Meter, QueueId, Receipt, RunningLease, Streams, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::push::awaited::Awaited;
 use crate::push::drops::DropLog;
-use crate::push::lease::Lease;
 use crate::push::pool::{Pool, Turn};
 use crate::push::spill::Spill;
 
@@ -102,7 +96,7 @@ pub struct PushQueues {
     streams: Streams,
     /// Held by the one task that asks the controller for those changes.
     refreshing: tokio::sync::Mutex<()>,
-    lease: Lease,
+    lease: PauseLease,
 }
 
 /// The reason why a broker serves no connections.
@@ -156,7 +150,7 @@ impl PushQueues {
             awaited: Awaited::default(),
             streams: Streams::default(),
             refreshing: tokio::sync::Mutex::default(),
-            lease: Lease::new(),
+            lease: PauseLease::default(),
         }
     }
 

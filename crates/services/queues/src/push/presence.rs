@@ -8,11 +8,10 @@ use std::sync::atomic::Ordering;
 use amqp_routing::{Change, ChangeError};
 use controller::{SubmitError, TopicSpec};
 use model::RaftGroupId;
-use node::ISOLATED_AFTER;
+use node::{ISOLATED_AFTER, LeaseEpoch};
 use tokio::time::timeout_at;
 
 use crate::push::Unavailable;
-use crate::push::lease::LeaseEpoch;
 use crate::service::Queues;
 
 impl Queues {

@@ -7,11 +7,10 @@ use amqp_routing::QueueDefinition;
 use config::AMQP_GROUP_PREFIX;
 use controller::ClusterImage;
 use model::{ErrorCode, PartitionId};
-use push_queue::{Inbox, QueueError, QueueId, Request, RunningLease, Stats};
+use push_queue::{Inbox, Meter, QueueError, QueueId, Request, RunningLease, Stats};
 use tokio::sync::oneshot;
 
 use crate::push::Input;
-use crate::push::meter::Meter;
 use crate::service::Queues;
 
 /// A durable queue that this broker owns.

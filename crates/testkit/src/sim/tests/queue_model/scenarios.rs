@@ -345,6 +345,7 @@ fn a_denial_of_a_list_holds_for_any_key_and_while_the_list_is_missing() {
         ("jobs", ["jobs", "/%2F/jobs", "/%2F/jo*"]),
         ("shop:jobs", ["shop:jobs", "shop:*", "/%2F/shop*"]),
         ("shop:a\tb", ["shop:a*", "shop:*", "/%2F/shop:*"]),
+        ("_jobs", ["_jobs", "_j*", "/%2F/_jobs"]),
         ("amq.jobs", ["amq.jobs", "amq.*", "/%2F/amq.jobs"]),
     ];
     for (key, denials) in keys {
@@ -359,7 +360,7 @@ fn a_denial_of_a_list_holds_for_any_key_and_while_the_list_is_missing() {
                 let topic = Name::of_key("/".into(), key.as_bytes()).topic_name();
                 assert_eq!(at.produce_to(topic.as_str(), "2").await.is_err(), is_denied, "{key} {name} {exists}");
                 assert_eq!(at.redis(&["RPOP", key]).await.is_err(), is_denied, "{key} {name} {exists}");
-                if is_denied && !exists {
+                if is_denied && !exists && !key.starts_with('_') {
                     at.redis(&["LPUSH", topic.as_str(), "3"]).await.expect_err("it would take the name of the topic");
                 }
             });
@@ -378,17 +379,19 @@ fn a_denial_of_all_queues_covers_no_kafka_topic() {
 
 #[test]
 fn an_acl_allows_a_percent_encoded_key_by_its_own_name() {
-    with_queue_of(Origin::List, 1, &[], async |player| {
-        let at = player.at(0);
-        at.client.add_acls(&[acl("shop:*", Permission::Allow)]).await.unwrap();
-        at.client.remove_acls(&admin::filter_of(acl("*", Permission::Allow))).await.unwrap();
-        at.client
-            .add_acls(&[admin::rule_of("other", ResourceType::Topic, "*", Operation::All, Permission::Allow)])
-            .await
-            .unwrap();
-        at.redis(&["LPUSH", "shop:a\tb", "1"]).await.unwrap();
-        at.redis(&["LPUSH", "shot:a\tb", "1"]).await.unwrap_err();
-    });
+    for name in ["shop:*", "shop-*"] {
+        with_queue_of(Origin::List, 1, &[], async |player| {
+            let at = player.at(0);
+            at.client.add_acls(&[acl(name, Permission::Allow)]).await.unwrap();
+            at.client.remove_acls(&admin::filter_of(acl("*", Permission::Allow))).await.unwrap();
+            at.client
+                .add_acls(&[admin::rule_of("other", ResourceType::Topic, "*", Operation::All, Permission::Allow)])
+                .await
+                .unwrap();
+            at.redis(&["LPUSH", "shop:a\tb", "1"]).await.unwrap();
+            at.redis(&["LPUSH", "shot:a\tb", "1"]).await.unwrap_err();
+        });
+    }
 }
 
 #[test]
@@ -432,7 +435,7 @@ async fn join(player: &Player<'_>, client_id: &'static str, lane: u8) {
 }
 
 #[test]
-fn the_job_of_a_kafka_worker_is_released_when_it_has_neither_a_connection_nor_its_lane() {
+fn the_job_of_a_kafka_worker_is_released_when_it_has_lost_both_its_connection_and_its_lane() {
     let members = [None, Some((CLIENT_ID, 0)), Some((CLIENT_ID, 1)), Some(("other", 0))];
     let cases = members.into_iter().flat_map(|member| [(member, true), (member, false)]);
     for (brokers, (member, is_connected)) in cases.flat_map(|case| [(1, case), (3, case)]) {
@@ -445,14 +448,10 @@ fn the_job_of_a_kafka_worker_is_released_when_it_has_neither_a_connection_nor_it
             }
             assert_eq!(worker.fetch_from_lane(0).await.unwrap().unwrap().number, 1);
             let _connection = is_connected.then_some(worker);
-            let soon = at.receive(Via::Cli, 5, Verdict::Accept).await.unwrap();
-            let later = at.receive(Via::Cli, 15, Verdict::Accept).await.unwrap();
-            let expected = match member {
-                _ if is_connected => (None, None),
-                Some((CLIENT_ID, 0)) => (None, Some(1)),
-                _ => (Some(1), None),
-            };
-            assert_eq!((soon, later), expected, "{brokers} {member:?} {is_connected}");
+            let case = format!("{brokers} {member:?} {is_connected}");
+            assert_eq!(at.receive(Via::Cli, 7, Verdict::Accept).await.unwrap(), None, "{case}");
+            let has_left = member == Some((CLIENT_ID, 0)) && !is_connected;
+            assert_eq!(at.receive(Via::Cli, 15, Verdict::Accept).await.unwrap(), has_left.then_some(1), "{case}");
         });
     }
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The period in which the supervisor has run without a long pause.
-pub(super) struct Lease {
+/// The period in which this broker has run without a long pause.
+pub struct PauseLease {
     started: Instant,
     /// The time of the last renewal, in milliseconds since `started`.
     renewed_ms: AtomicU64,
@@ -20,15 +20,17 @@ pub(super) struct Lease {
 
 /// The epoch of the lease in which a connection was opened.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LeaseEpoch(u64);
+pub struct LeaseEpoch(u64);
 
-impl Lease {
-    pub(super) fn new() -> Self {
-        Lease { started: Instant::now(), renewed_ms: AtomicU64::new(0), epoch: AtomicU64::new(0) }
+impl Default for PauseLease {
+    fn default() -> Self {
+        PauseLease { started: Instant::now(), renewed_ms: AtomicU64::new(0), epoch: AtomicU64::new(0) }
     }
+}
 
+impl PauseLease {
     /// Renews the lease. If it was older than `duration`, calls `on_expiry` first, and begins a new epoch.
-    pub(super) fn renew(&self, duration: Duration, on_expiry: impl FnOnce()) {
+    pub fn renew(&self, duration: Duration, on_expiry: impl FnOnce()) {
         let now_ms = self.now_ms();
         if self.has_expired(now_ms, duration) {
             on_expiry();
@@ -37,12 +39,13 @@ impl Lease {
         self.renewed_ms.fetch_max(now_ms, Ordering::SeqCst);
     }
 
-    pub(crate) fn epoch(&self) -> LeaseEpoch {
+    /// Returns the current epoch.
+    pub fn epoch(&self) -> LeaseEpoch {
         LeaseEpoch(self.epoch.load(Ordering::SeqCst))
     }
 
     /// Returns true if the lease has not expired since `epoch` began.
-    pub(super) fn has_held(&self, epoch: LeaseEpoch, duration: Duration) -> bool {
+    pub fn has_held(&self, epoch: LeaseEpoch, duration: Duration) -> bool {
         // The time is read first, because a renewal changes it last.
         !self.has_expired(self.now_ms(), duration) && self.epoch() == epoch
     }
@@ -64,7 +67,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_ends_the_epoch_before_and_after_the_next_renewal() {
-        let (lease, duration) = (Lease::new(), Duration::from_secs(3));
+        let (lease, duration) = (PauseLease::default(), Duration::from_secs(3));
         let first = lease.epoch();
         for _ in 0..5 {
             advance(Duration::from_secs(2)).await;

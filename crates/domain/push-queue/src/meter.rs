@@ -1,6 +1,6 @@
 //! The figures of a queue, and its rates. It needs no timer, so an idle queue costs nothing.
 
-use push_queue::Stats;
+use crate::Stats;
 
 /// The rates are those of the last complete window.
 const WINDOW_MS: i64 = 5000;
@@ -15,7 +15,8 @@ pub struct Meter {
 }
 
 impl Meter {
-    pub(super) fn update(&mut self, stats: Stats, now_ms: i64) {
+    /// Notes the current figures.
+    pub fn update(&mut self, stats: Stats, now_ms: i64) {
         let (window, totals) = (now_ms / WINDOW_MS, [self.stats.published, self.stats.delivered, self.stats.accepted]);
         match window - self.window {
             0 => {}
