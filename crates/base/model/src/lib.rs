@@ -15,6 +15,7 @@
 //! | `ids`, `topic`, `epoch` | ids, topic names and leader epochs |
 //! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
+//! | `majority` | counts the majority of a group |
 //! | `verdict` | the outcome for a queue's message |
 //! | [`varint`] | variable-length integers |
 //! | [`limits`] | limits that several crates share |
@@ -35,6 +36,7 @@ mod lateness;
 pub mod limits;
 mod lock;
 mod mailbox;
+mod majority;
 mod network;
 mod process;
 mod seams;
@@ -51,6 +53,7 @@ pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
 pub use lock::{LockUse, Mutex, RwLock, record_locks};
 pub use mailbox::ask;
+pub use majority::has_majority;
 pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};
 pub use seams::{BoxFuture, Clock, Executor, Inline, Random, SystemClock, SystemRandom, Threads};

@@ -107,6 +107,11 @@ impl Client {
         Ok(connection)
     }
 
+    /// Makes later requests use another connection.
+    pub(crate) async fn stop_sharing(&self, connection: &Connection) {
+        self.shared.state.lock().await.connections.remove(connection.address());
+    }
+
     /// Opens a separate connection to any broker, and tries the one at `last` after all others.
     pub(crate) async fn own_connection_to_any(&self, last: Option<HostPort>) -> Result<Connection, ClientError> {
         let candidates = self.candidates(&*self.shared.state.lock().await, last.as_ref());

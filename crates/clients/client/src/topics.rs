@@ -297,7 +297,16 @@ impl Client {
         let request = MetadataRequest::default()
             .with_topics(topics.map(|names| names.iter().map(by_name).collect()))
             .with_allow_auto_topic_creation(create);
-        let response = self.call_any(&request).await?;
+        let call = || async {
+            let connection = self.any_broker().await?;
+            let response = connection.call(&request).await?;
+            // Such a broker closes the connection after the next Metadata, and other requests would fail with it.
+            if response.unknown_tagged_fields.contains_key(&wire::messages::CUT_OFF_TAG) {
+                self.stop_sharing(&connection).await;
+            }
+            Ok(response)
+        };
+        let response = self.retry().run(call).await?;
         self.store_addresses(&response.brokers).await;
         Ok(response)
     }

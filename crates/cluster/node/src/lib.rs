@@ -82,7 +82,7 @@ pub use leadership::report::{MemberReport, Report};
 pub use leadership::{ByLeader, Leadership, Replica};
 pub use live_config::LiveConfig;
 pub use node::{Node, Stop};
-pub use pause_lease::{LeaseEpoch, PauseLease};
+pub use pause_lease::LeaseEpoch;
 pub use presence::ISOLATED_AFTER;
 pub use problem::{Effect, Problem};
 pub use shard_replica::{ShardReplica, Shards};

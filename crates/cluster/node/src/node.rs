@@ -25,6 +25,7 @@ use crate::host::memory::Memory;
 use crate::host::workers::Workers;
 use crate::live_config::LiveConfig;
 use crate::members::untrusted::UntrustedReplicas;
+use crate::pause_lease::PauseLease;
 use crate::shard_replica::Shards;
 use crate::topics::Topics;
 
@@ -68,8 +69,8 @@ pub struct Node {
     pub(crate) clients: OnceLock<AnswerCall>,
     /// True if the cluster has removed this broker while it runs.
     pub(crate) is_removed: AtomicBool,
-    /// See [`Node::cut_off_at`].
-    pub(crate) cut_off_at: model::Mutex<tokio::time::Instant>,
+    /// Tells when this broker may have missed changes.
+    pub(crate) lease: PauseLease,
     /// The free space that records may use.
     pub disk_space: Arc<DiskSpace>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.

@@ -54,6 +54,7 @@ use crate::members::restored;
 use crate::members::untrusted::UntrustedReplicas;
 use crate::moves;
 use crate::node::{Node, Stop};
+use crate::pause_lease::PauseLease;
 use crate::topics::Topics;
 
 /// How long a shutdown waits for the shards before it also stops the journal. On a full disk the shards wait for the
@@ -141,7 +142,7 @@ impl Node {
             bucket,
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
-            cut_off_at: model::Mutex::new(tokio::time::Instant::now()),
+            lease: PauseLease::default(),
             disk_space: Arc::new(disk_space),
             controller_conflict: Stop::default(),
             stop: Stop::default(),
@@ -201,6 +202,7 @@ impl Node {
             model::spawn(maintenance::run(self.clone()));
             model::spawn(bad_disk::run(self.clone()));
             model::spawn(crate::image_sync::poll_while_stuck(self.clone()));
+            model::spawn(crate::presence::run(self.clone()));
             model::spawn(followed::run(self.clone()));
         } else {
             model::spawn(restarts::run(self.clone()));

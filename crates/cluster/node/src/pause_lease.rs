@@ -1,21 +1,27 @@
 //! Detects that this broker was paused for so long that the others may have given up on it.
 //!
-//! A change of the bindings waits only for brokers that are not gone. So a broker that wakes up from a long pause may
-//! have old bindings, and its connections may already have new messages to route. A timer can't close them in time,
-//! because their tasks may run first. So each operation of a connection checks the lease.
+//! A change waits only for brokers that are not gone. So a broker that wakes up from a long pause may have old topics
+//! or bindings, and its connections may already have new messages for them. A timer can't stop them in time, because
+//! their tasks may run first. So each operation checks the lease.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use model::Mutex;
 use tokio::time::Instant;
 
 /// The period in which this broker has run without a long pause.
-pub struct PauseLease {
+pub(crate) struct PauseLease {
     started: Instant,
     /// The time of the last renewal, in milliseconds since `started`.
     renewed_ms: AtomicU64,
     /// The number of times that the lease has expired.
     epoch: AtomicU64,
+    /// The last epoch in which this broker has learned of the changes before it.
+    confirmed: AtomicU64,
+    /// Counts the start, each expiry, and each call of [`interrupt`](Self::interrupt).
+    pub(crate) interruptions: AtomicU64,
+    pub(crate) interrupted_at: Mutex<Instant>,
 }
 
 /// The epoch of the lease in which a connection was opened.
@@ -24,30 +30,53 @@ pub struct LeaseEpoch(u64);
 
 impl Default for PauseLease {
     fn default() -> Self {
-        PauseLease { started: Instant::now(), renewed_ms: AtomicU64::new(0), epoch: AtomicU64::new(0) }
+        PauseLease {
+            started: Instant::now(),
+            renewed_ms: 0.into(),
+            epoch: 1.into(),
+            confirmed: 0.into(),
+            interruptions: 1.into(),
+            interrupted_at: Mutex::new(Instant::now()),
+        }
     }
 }
 
 impl PauseLease {
-    /// Renews the lease. If it was older than `duration`, calls `on_expiry` first, and begins a new epoch.
-    pub fn renew(&self, duration: Duration, on_expiry: impl FnOnce()) {
+    /// Renews the lease. If it was older than `duration`, begins a new epoch.
+    pub(crate) fn renew(&self, duration: Duration) {
         let now_ms = self.now_ms();
         if self.has_expired(now_ms, duration) {
-            on_expiry();
+            self.interrupt();
             self.epoch.fetch_add(1, Ordering::SeqCst);
         }
         self.renewed_ms.fetch_max(now_ms, Ordering::SeqCst);
     }
 
+    /// Notes that this broker may have missed changes until now.
+    pub(crate) fn interrupt(&self) {
+        *self.interrupted_at.lock() = Instant::now();
+        self.interruptions.fetch_add(1, Ordering::SeqCst);
+    }
+
     /// Returns the current epoch.
-    pub fn epoch(&self) -> LeaseEpoch {
+    pub(crate) fn epoch(&self) -> LeaseEpoch {
         LeaseEpoch(self.epoch.load(Ordering::SeqCst))
     }
 
     /// Returns true if the lease has not expired since `epoch` began.
-    pub fn has_held(&self, epoch: LeaseEpoch, duration: Duration) -> bool {
+    pub(crate) fn has_held(&self, epoch: LeaseEpoch, duration: Duration) -> bool {
         // The time is read first, because a renewal changes it last.
         !self.has_expired(self.now_ms(), duration) && self.epoch() == epoch
+    }
+
+    /// Notes that this broker has learned of the changes before `epoch` began.
+    pub(crate) fn confirm(&self, epoch: LeaseEpoch) {
+        self.confirmed.store(epoch.0, Ordering::SeqCst);
+    }
+
+    /// Returns true if the lease has not expired since the confirmed epoch began.
+    pub(crate) fn is_confirmed(&self, duration: Duration) -> bool {
+        self.has_held(LeaseEpoch(self.confirmed.load(Ordering::SeqCst)), duration)
     }
 
     fn has_expired(&self, now_ms: u64, duration: Duration) -> bool {
@@ -72,13 +101,12 @@ mod tests {
         for _ in 0..5 {
             advance(Duration::from_secs(2)).await;
             assert!(lease.has_held(first, duration));
-            lease.renew(duration, || panic!("the lease has not expired"));
+            lease.renew(duration);
         }
         advance(duration).await;
         assert!(!lease.has_held(first, duration));
-        let mut has_expired = false;
-        lease.renew(duration, || has_expired = true);
-        assert!(has_expired);
+        lease.renew(duration);
+        assert_eq!(lease.interruptions.load(Ordering::SeqCst), 2);
         assert!(!lease.has_held(first, duration));
         assert!(lease.has_held(lease.epoch(), duration));
     }

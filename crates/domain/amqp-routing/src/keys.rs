@@ -25,14 +25,14 @@ impl Name {
         (Name::of_key(self.vhost.clone(), &key) == *self).then_some(key)
     }
 
-    /// Returns a further name in ACLs for the queue of a percent-encoded key: the key as its users write it.
-    pub fn unescaped(&self) -> Option<Name> {
+    /// Returns the key as its users write it, if this is the queue of a percent-encoded key.
+    pub(crate) fn unescaped(&self) -> Option<Name> {
         let key = self.name.starts_with('%').then(|| self.key())??;
         Some(self.sibling(String::from_utf8_lossy(&key)))
     }
 
     /// Returns the name that this one would have as a percent-encoded key, or as the beginning of one.
-    pub fn escaped(&self) -> Name {
+    pub(crate) fn escaped(&self) -> Name {
         Name { vhost: self.vhost.clone(), name: escape(self.name.as_bytes()) }
     }
 }

@@ -31,6 +31,19 @@ impl Name {
         Some(&*self.name).filter(|name| &*self.vhost == "/" && Name::from_path(name).is_none())
     }
 
+    /// Returns all names in ACLs besides that of its topic: its path and its bare name, and all names of its Redis key.
+    pub fn aliases(&self) -> impl Iterator<Item = String> {
+        let names_of = |name: &Name| [Some(name.path()), name.bare().map(str::to_owned)];
+        let of_key = self.unescaped().map(|key| names_of(&key).into_iter().chain([Some(key.topic_name().to_string())]));
+        names_of(self).into_iter().chain(of_key.into_iter().flatten()).flatten()
+    }
+
+    /// Returns the queues that have a path or a bare name among their [`aliases`](Self::aliases).
+    pub fn with_alias(alias: &str) -> [Name; 2] {
+        let name = Name::from_path(alias).unwrap_or_else(|| Name::in_default_vhost(alias));
+        [name.escaped(), name]
+    }
+
     /// Returns true if a topic name ends like a [suffixed](Self::suffixed_topic_name) one.
     pub fn has_suffix(topic: &str) -> bool {
         topic.rsplit_once('-').is_some_and(|(_, end)| is_checksum(end))

@@ -29,7 +29,7 @@ pub struct Peer {
     pub(crate) renewal: Option<Arc<Renewal>>,
     /// The client's id, library and traffic.
     pub stats: Arc<ConnectionStats>,
-    /// Stops waiting requests when the client closes the connection.
+    /// Sent when the connection closes. It stops waiting requests.
     pub disconnected: Arc<Stop>,
 }
 

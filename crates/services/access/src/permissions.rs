@@ -83,20 +83,22 @@ impl Permissions<'_> {
         }
         let decide = |name| self.image.acls().decide(&self.requester, operation, resource, name);
         let queue = if resource == ResourceType::Topic { self.queue_of(name) } else { None };
-        let is_denied = match resource {
-            ResourceType::Topic => {
-                self.is_denied(operation, name) || queue.is_some_and(|it| self.denies_queue(operation, it))
-            }
-            _ => self.denies_part_of_queue(operation, resource, name),
-        };
-        if is_denied {
-            return false;
-        }
-        match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
-            (Verdict::Allowed, _) | (_, Verdict::Allowed) => true,
+        let is_allowed = match (decide(name), queue.and_then(Name::bare).map_or(Verdict::NoRules, decide)) {
+            (Verdict::Allowed, _) => true,
+            (_, Verdict::Allowed) => !self.image.acls().denies(&self.requester, operation, resource, name),
             (Verdict::NoRules, Verdict::NoRules) => authorizer.allows_without_rules,
             _ => false,
-        }
+        };
+        is_allowed && !self.denies_by_queue(operation, resource, name, queue)
+    }
+
+    /// Returns true if a deny ACL for a queue covers a resource. `queue` is the one that has its messages there.
+    fn denies_by_queue(&self, operation: Operation, resource: ResourceType, name: &str, queue: Option<&Name>) -> bool {
+        let denies_messages = || match queue {
+            Some(queue) => self.denies_queue(operation, queue),
+            None => resource == ResourceType::Topic && self.denies_missing_queue(operation, name),
+        };
+        self.image.acls().has_denials() && (self.denies_part_of_queue(operation, resource, name) || denies_messages())
     }
 
     /// Returns the queue that has its messages in a topic, if the ACLs for its other names could matter.
@@ -112,26 +114,20 @@ impl Permissions<'_> {
         let may_be_taken = self.image.topic(topic).is_none_or(|it| it.partitions.len() == 1)
             && (!topic.starts_with('_') || Name::has_suffix(topic));
         let covers = |(pattern, name): (Pattern, &str)| {
-            let name = Name::from_path(name).unwrap_or_else(|| Name::in_default_vhost(name));
-            let escaped = name.escaped();
-            match pattern {
-                Pattern::Literal => [name, escaped].iter().any(|it| it.topic_name().as_str() == topic),
-                Pattern::Prefixed => [name, escaped].iter().any(|it| it.may_be_prefix_for(topic)),
-            }
+            Name::with_alias(name).iter().any(|queue| match pattern {
+                Pattern::Literal => queue.topic_name().as_str() == topic,
+                Pattern::Prefixed => queue.may_be_prefix_for(topic),
+            })
         };
         // Other denials of a topic without a suffix have that topic's own name.
         let may_matter = |(_, name): &(Pattern, &str)| name.starts_with('/') || Name::has_suffix(topic);
         let denied = self.image.acls().denied_names(&self.requester, operation, ResourceType::Topic);
-        may_be_taken && self.queue_of(topic).is_none() && denied.filter(may_matter).any(covers)
+        may_be_taken && denied.filter(may_matter).any(covers)
     }
 
     /// Returns true if a deny ACL for a queue from `tidelog queue create` covers one of its parts: the topic for its workers,
     /// its group, or a change of its own topic. A viewer may read that topic, but not the queue.
     fn denies_part_of_queue(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        let acls = self.image.acls();
-        if !acls.has_denials() {
-            return false;
-        }
         let owner_of = |topic: &str| self.image.topic(topic)?.queue_owner();
         let only_looks = matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         let queue = match resource {
@@ -142,19 +138,17 @@ impl Permissions<'_> {
             ResourceType::Group => owner_of(&own_topic_name(name)), // the topic for its workers may be missing
             _ => None,
         };
-        let denies = |name: &str| acls.denies(&self.requester, operation, ResourceType::Topic, name);
-        queue.is_some_and(|queue| denies(queue) || denies(&Name::in_default_vhost(queue).path()))
+        queue.is_some_and(|queue| self.denies_queue(operation, &Name::in_default_vhost(queue)))
     }
 
     /// Returns true if a deny ACL matches an operation on a queue or an exchange, by any of its names but its topic's.
     pub fn denies_queue(&self, operation: Operation, name: &Name) -> bool {
-        let is_denied = |alias: &str| self.image.acls().denies(&self.requester, operation, ResourceType::Topic, alias);
-        let denies = |name: &Name| name.bare().is_some_and(is_denied) || is_denied(&name.path());
+        let is_denied =
+            |alias: String| self.image.acls().denies(&self.requester, operation, ResourceType::Topic, &alias);
         self.image.acls().has_denials()
             && self.access.has_acls()
             && !self.access.is_super_user(self.requester.principal)
-            && (denies(name)
-                || name.unescaped().is_some_and(|key| denies(&key) || is_denied(key.topic_name().as_str())))
+            && name.aliases().any(is_denied)
     }
 
     /// Returns true if the ACLs for a topic name that an earlier version used still keep the client out: by a deny, or because
@@ -178,8 +172,7 @@ impl Permissions<'_> {
         let acls = self.image.acls();
         acls.has_denials()
             && (acls.denies(&self.requester, operation, ResourceType::Topic, topic)
-                || self.denies_part_of_queue(operation, ResourceType::Topic, topic)
-                || self.denies_missing_queue(operation, topic))
+                || self.denies_by_queue(operation, ResourceType::Topic, topic, self.queue_of(topic)))
     }
 
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.

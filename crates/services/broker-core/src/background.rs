@@ -24,6 +24,7 @@ impl Broker {
         spawn("refresh of token keys", access::refresh_token_keys(self.access.clone()).boxed());
         spawn("group coordinator", groups::follow_leadership(self.groups.clone()).boxed());
         spawn("message queues", queues::supervise_queues(self.queues.clone()).boxed());
+        spawn("Kafka workers", queues::watch_workers(self.queues.clone()).boxed());
         spawn("mirrors", mirror::run(self.mirrors.clone()).boxed());
         spawn("readiness", health::watch_catch_up(self.health.clone()).boxed());
         self.node().start_background();

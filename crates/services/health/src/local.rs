@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use access::is_invalid_now;
 use config::ClusterTls;
+use model::{BrokerId, has_majority};
 use node::{Effect, Problem, read_certificate};
 
 use crate::service::Health;
@@ -14,12 +15,12 @@ const LOST_DISKS: &str = "if their disks are lost, see `tidelog repair --help` f
 
 impl Health {
     /// Returns true if the controller or a shard, with replicas on several brokers, has no majority of the `live` ones without this one.
-    pub fn is_needed_for_majority(&self, live: &[model::BrokerId]) -> bool {
+    pub fn is_needed_for_majority(&self, live: &[BrokerId]) -> bool {
         let image = self.image();
         let mut groups = image.shards().map(|shard| &shard.members[..]).chain([image.controllers()]);
         groups.any(|members| {
-            let others = members.iter().filter(|id| **id != self.id() && live.contains(id)).count();
-            members.len() > 1 && members.contains(&self.id()) && 2 * others <= members.len()
+            let is_other = |id: &BrokerId| *id != self.id() && live.contains(id);
+            members.len() > 1 && members.contains(&self.id()) && !has_majority(members, is_other)
         })
     }
 
@@ -39,13 +40,14 @@ impl Health {
     /// brokers can see for themselves.
     pub(crate) async fn local_problems(&self) -> Vec<Problem> {
         let mut found: Vec<Problem> = self.slow_disk().into_iter().chain(self.problems_of_disk()).collect();
+        found.extend(self.missed_changes());
         found.extend(self.rejected_writes());
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
         found.extend(self.missing_token_keys());
         found.extend(self.maintenance.problems_of_files());
         found.extend(self.disabled_compaction());
-        found.extend(self.partitions.failed_reads.problem(self).or_else(|| self.unreadable_segments()));
+        found.extend(self.partitions.failed_reads.problem(self));
         found.extend(self.maintenance.corruption());
         found.extend(self.maintenance.problems_of_bucket());
         found.extend(self.problems_of_mirrors());

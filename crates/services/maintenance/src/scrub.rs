@@ -255,7 +255,7 @@ impl Maintenance {
                 "no replica has an intact copy: stop the broker and restore the file, or give up only the lost records \
                  with `tidelog topic accept-loss {topic} --partition {index}`"
             ),
-            Some(RepairState::Failed(reason) | RepairState::Unreadable(_, reason)) => format!(
+            Some(RepairState::Failed(reason)) => format!(
                 "another replica may have an intact copy, so start any offline brokers; the broker retries the repair \
                  ({reason})"
             ),

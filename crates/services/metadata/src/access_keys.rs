@@ -66,6 +66,6 @@ impl MetadataService {
             client.log_change(|| format!("revoked access key {id}"));
             Ok(())
         };
-        self.change_permissions(revoke).await
+        self.withdraw_everywhere(revoke).await
     }
 }

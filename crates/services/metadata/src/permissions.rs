@@ -37,7 +37,7 @@ impl MetadataService {
             lines.into_iter().for_each(|line| client.log_change(|| line));
             Ok(results)
         };
-        self.change_permissions(change).await
+        self.withdraw_everywhere(change).await
     }
 
     async fn remove_tokens_of_removed(&self, client: Client<'_>, changes: &[UserChange]) -> Result<(), SubmitError> {
@@ -64,7 +64,7 @@ impl MetadataService {
             acls.iter().for_each(|acl| client.log_change(|| format!("added the ACL: {acl}")));
             Ok(())
         };
-        self.change_permissions(add).await
+        self.withdraw_everywhere(add).await
     }
 
     /// Removes the selected ACLs and adds new ones, in one step.
@@ -87,7 +87,7 @@ impl MetadataService {
             added.iter().for_each(|acl| client.log_change(|| format!("added the ACL: {acl}")));
             Ok(())
         };
-        self.change_permissions(replace).await
+        self.withdraw_everywhere(replace).await
     }
 
     /// Removes the ACLs that match any of the filters, and returns them.
@@ -109,7 +109,7 @@ impl MetadataService {
             acls.iter().for_each(|acl| client.log_change(|| format!("removed the ACL: {acl}")));
             Ok(acls)
         };
-        self.change_permissions(remove).await
+        self.withdraw_everywhere(remove).await
     }
 
     /// Sets and removes quotas, all or none.

@@ -32,9 +32,9 @@ impl MetadataService {
         self.change_and_spread(change, self.spread_image()).await
     }
 
-    /// Makes a change that may take a permission away. It also waits for a frozen broker, until that one is sure to notice
+    /// Makes a change that may take a permission or a topic away. It also waits for a frozen broker, until that one is sure to notice
     /// its pause.
-    pub(crate) async fn change_permissions<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
+    pub(crate) async fn withdraw_everywhere<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
         self.change_and_spread(change, self.spread_to_present()).await
     }
 

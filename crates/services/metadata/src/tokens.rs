@@ -91,7 +91,7 @@ impl MetadataService {
             client.log_change(|| format!("expired delegation token {}", token.id));
             Ok(expires_ms)
         };
-        self.change_permissions(expire).await
+        self.withdraw_everywhere(expire).await
     }
 
     async fn set_expiry(&self, token: DelegationToken, period_ms: i64) -> Result<i64, ErrorCode> {

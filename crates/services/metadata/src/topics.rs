@@ -93,7 +93,7 @@ impl MetadataService {
             let log = |topic: &Arc<TopicImage>| client.log_change(|| format!("deleted topic {}", topic.name));
             topics.iter().zip(deleted).map(|(topic, deleted)| deleted.map(|_| log(topic))).collect()
         };
-        self.change_everywhere(delete).await // coordinators must not use offsets of deleted topics
+        self.withdraw_everywhere(delete).await
     }
 
     /// If the topic exists already, that error comes before all others, as in Kafka. Clients that create a topic only if

@@ -50,6 +50,7 @@ pub use deleted_topics::forget_deleted_topics;
 pub use group_lock::GroupLock;
 pub use group_offsets::{CommitErrors, DeletedOffsets};
 pub use lanes::Lanes;
+pub use lanes::departures::watch_workers;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
 pub use push::routes::RouteProblem;

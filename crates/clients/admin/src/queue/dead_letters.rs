@@ -143,12 +143,10 @@ async fn pending_in(
     topic: &Topic,
 ) -> Result<BTreeMap<TopicPartition, PendingDeadLetters>, ClientError> {
     let committed = client.committed_with_metadata(&redrive_group(queue)).await?;
-    let all = topic.choose(&[])?;
-    let starts = client.list_offsets(topic, &all, OffsetAt::Start).await?;
-    let ends = client.list_offsets(topic, &all, OffsetAt::End).await?;
-    let pending = starts.into_iter().map(|(index, start)| {
-        let end = ends.get(&index).copied().unwrap_or(start);
-        let partition = (topic.name.clone(), index);
+    let starts = offsets_at(client, topic, OffsetAt::Start).await?;
+    let ends = offsets_at(client, topic, OffsetAt::End).await?;
+    let pending = starts.into_iter().map(|(partition, start)| {
+        let end = ends.get(&partition).copied().unwrap_or(start);
         let pending = PendingDeadLetters::of(start, end, committed.get(&partition));
         (partition, pending)
     });
@@ -176,7 +174,7 @@ pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str
 /// # Errors
 /// Returns the cluster's error.
 pub async fn drop_dead_letters(client: &Client, queue: &str) -> Result<(), ClientError> {
-    let topic = topic_of(client, queue).await?;
+    let topic = client.topic(&topic_of(client, queue).await?).await?;
     let skip = async { client.commit(&redrive_group(queue), &offsets_at(client, &topic, OffsetAt::End).await?).await };
     exclusively(client, queue, skip).await
 }

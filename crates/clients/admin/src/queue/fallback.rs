@@ -45,7 +45,8 @@ pub(super) async fn create(client: &Client, parts: &ShareParts) -> Result<bool, 
         client.change_settings(&Resource::Topic(topic.clone()), &[change], false).await?;
     }
     replace_settings(client, name, &parts.group_settings).await?;
-    let starts = offsets_at(client, source, if parts.from_beginning { OffsetAt::Start } else { OffsetAt::End }).await?;
+    let start = if parts.from_beginning { OffsetAt::Start } else { OffsetAt::End };
+    let starts = offsets_at(client, &client.topic(source).await?, start).await?;
     // Another client may have created the queue meanwhile, and workers may use it.
     if client.topic(name).await.is_err() {
         client.move_share_group(name, &starts).await?;

@@ -55,8 +55,11 @@ pub async fn sources_of_queues(client: &Client, topics: &[Topic]) -> BTreeMap<St
 }
 
 /// Returns the start or end offset of each partition of a topic.
-async fn offsets_at(client: &Client, topic: &str, at: OffsetAt) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
-    let topic = client.topic(topic).await?;
-    let offsets = client.list_offsets(&topic, &topic.choose(&[])?, at).await?;
+async fn offsets_at(
+    client: &Client,
+    topic: &Topic,
+    at: OffsetAt,
+) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
+    let offsets = client.list_offsets(topic, &topic.choose(&[])?, at).await?;
     Ok(offsets.into_iter().map(|(partition, offset)| ((topic.name.clone(), partition), offset)).collect())
 }

@@ -62,7 +62,7 @@ pub(super) async fn source_topics(client: &Client, group: &str) -> Result<Vec<St
 async fn ends_of(client: &Client, topics: &[String]) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
     let mut ends = BTreeMap::new();
     for topic in topics {
-        ends.extend(offsets_at(client, topic, OffsetAt::End).await?);
+        ends.extend(offsets_at(client, &client.topic(topic).await?, OffsetAt::End).await?);
     }
     Ok(ends)
 }

@@ -8,13 +8,13 @@ use model::{ErrorCode, PartitionId, TopicId};
 use super::{Outcome, Rejection};
 use crate::command::{Arrival, FinishMoves, MovePartitions, PartitionMove};
 use crate::image::{Draft, Move, PartitionImage, TopicImage};
+use crate::placement::pins_assignments;
 
 pub(super) fn begin(draft: &mut Draft, command: &MovePartitions, index: u64) -> Outcome {
     let results: Vec<_> = command.moves.iter().map(|wish| begin_one(draft, wish, index)).collect();
     let staying =
         command.moves.iter().zip(&results).filter(|(wish, result)| wish.to == Some(wish.from) && result.is_ok());
-    // With a single broker, the replicas are no choice.
-    if draft.image().brokers().nth(1).is_some() {
+    if pins_assignments(draft.image()) {
         pin(draft, staying.map(|(wish, _)| wish.partition));
     }
     Outcome::PartitionsMoving(results)

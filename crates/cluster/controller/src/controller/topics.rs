@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::TopicId;
+use model::{TopicId, has_majority};
 
 use super::plans::Planning;
 use super::{Controller, unexpected};
@@ -80,7 +80,7 @@ impl Controller {
     pub(super) fn missing_shards(&self, image: &ClusterImage, layouts: Vec<Layout>) -> Vec<ShardRequest> {
         let Faults { leaderless, replaced, .. } = self.inner.config.shard_health.faults(image);
         let mut missing = missing_shards(image, &layouts, self.inner.config.shards_per_broker, &leaderless);
-        missing.retain(|it| it.members.iter().filter(|id| !replaced.contains(id)).count() > it.members.len() / 2);
+        missing.retain(|it| has_majority(&it.members, |id| !replaced.contains(id)));
         missing
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, RaftGroupId, has_majority};
 use raft::MemberId;
 
 use super::{BrokerImage, ClusterImage, ShardImage};
@@ -39,10 +39,9 @@ impl ClusterImage {
     /// original data directories, and are not both fenced and drained. Otherwise a leaderless shard depends on replicas
     /// that have its Raft state.
     pub fn can_be_founded(&self, shard: &ShardImage) -> bool {
-        let founders = self.founders(shard);
         let is_same = |known: &BrokerImage, founder: &MemberId| known.voter() == *founder && !known.is_given_up();
-        let is_here = |founder: &&MemberId| self.broker(founder.broker()).is_some_and(|known| is_same(known, founder));
-        founders.iter().filter(is_here).count() > founders.len() / 2
+        let is_here = |founder: &MemberId| self.broker(founder.broker()).is_some_and(|known| is_same(known, founder));
+        has_majority(self.founders(shard).iter(), is_here)
     }
 
     /// Returns the voters with which `me` may bootstrap a shard's group, or none if `me` is not among the founders.

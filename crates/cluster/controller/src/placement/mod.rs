@@ -19,8 +19,8 @@ use crate::image::{ClusterImage, PartitionImage, TopicImage};
 use queue::Queue;
 
 pub use layout::{Defaults, Growth, Layout, TopicSpec, check_replicas};
-pub(crate) use shards::max_shards;
 pub use shards::missing_shards;
+pub(crate) use shards::{max_shards, pins_assignments};
 
 /// The maximum number of partitions that one request may create, as in Kafka. An entry must stay small enough to be
 /// replicated and applied within a few heartbeats.
@@ -126,7 +126,7 @@ impl<'a> Planner<'a> {
             Layout::Assigned(replicas) => {
                 layout::check_assigned(self.image, replicas)?;
                 let mut places = Vec::with_capacity(replicas.len());
-                let pinned = shards::pins_assignments(self.image);
+                let pinned = pins_assignments(self.image);
                 for members in replicas {
                     let shards = self.by_members.get(&(members.as_slice(), pinned)).cloned().unwrap_or_default();
                     places.extend(self.place_among(&shards, 1, &mut topic_load)?);

@@ -54,7 +54,7 @@ pub fn missing_shards<'a>(
 
 /// Returns true if partitions with a manual replica assignment go to pinned shards. With a single broker, an assignment is no
 /// choice, and must not keep a topic from getting more replicas when the cluster grows.
-pub(super) fn pins_assignments(image: &ClusterImage) -> bool {
+pub(crate) fn pins_assignments(image: &ClusterImage) -> bool {
     image.brokers().nth(1).is_some()
 }
 

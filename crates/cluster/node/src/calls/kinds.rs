@@ -88,5 +88,7 @@ pub const LOCK_QUEUE: u8 = 39;
 pub const CORRUPT_RANGES: u8 = 40;
 /// Asks for the receiver's cluster image, if it is newer than this version.
 pub const NEWER_IMAGE: u8 = 41;
-/// Asks to which clients the receiver's consumer groups have assigned a partition of a queue.
+/// Asks to which clients the receiver's consumer groups have assigned the partitions of queues.
 pub const ASSIGNEES: u8 = 42;
+/// Like [`NEWER_IMAGE`], but fails if the receiver may itself have missed changes before its start, or during a pause.
+pub const INFORMED_IMAGE: u8 = 43;

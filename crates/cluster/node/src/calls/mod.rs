@@ -53,7 +53,10 @@ pub(crate) fn answer(node: Option<Arc<Node>>, kind: u8, body: Bytes) -> BoxFutur
             kinds::CORRUPT => batch_repair::note_corruption(&node, &body),
             kinds::CORRUPT_RANGES => lost_batches::serve(&node, &body),
             kinds::CATCH_UP => catch_up::serve(&node, body).await,
-            kinds::NEWER_IMAGE => image_sync::version(&body).map(|known| node.controller.image_after(known).into()),
+            kinds::INFORMED_IMAGE if !node.is_informed() => Err("this broker may have missed changes".to_owned()),
+            kinds::NEWER_IMAGE | kinds::INFORMED_IMAGE => {
+                image_sync::version(&body).map(|known| node.controller.image_after(known).into())
+            }
             kinds::IMAGE => image_sync::serve(&node.controller, &body).await.map(|()| Message::default()),
             other => match node.clients.get() {
                 Some(answer) => answer(other, body).await,

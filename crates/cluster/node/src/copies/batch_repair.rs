@@ -25,7 +25,6 @@ use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::copies::repair_requests::RepairState;
 use crate::node::Node;
-use crate::problem::Problem;
 
 /// The time for which a segment is not scanned again for the same offset, if the scan has failed. It is also the maximum
 /// pause between two retries for fenced holes.
@@ -96,7 +95,7 @@ async fn retry_unrepaired(node: &Arc<Node>) {
         for id in unrepaired {
             match Repair::of(node, id) {
                 Some(repair) => repair.retry().await,
-                None => node.repair_requests.set_state(id, RepairState::Repaired(Instant::now())),
+                None => node.repair_requests.forget(id),
             }
         }
         pause = (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF);
@@ -104,16 +103,6 @@ async fn retry_unrepaired(node: &Arc<Node>) {
 }
 
 impl Node {
-    /// Returns a problem if a segment can't be read at all.
-    pub fn unreadable_segments(&self) -> Option<Problem> {
-        let unreadable = self.repair_requests.unreadable();
-        let (id, others) = unreadable.split_first()?;
-        let more = if others.is_empty() { String::new() } else { format!(" (and {} more partitions)", others.len()) };
-        let name = format!("{}-{}", self.image().topic_by_id(id.topic)?.name, id.index);
-        let hint = "its log names the file: make that readable again, or replace the disk";
-        Some(Problem::limited(format!("{name} can't be read on this broker, nor repaired{more}"), hint))
-    }
-
     /// Repairs the segment that holds this offset. If the repair fails, the segment's corrupt ranges are no longer
     /// served, and their offsets are logged.
     pub async fn repair(self: &Arc<Self>, id: PartitionId, offset: i64) {
@@ -148,10 +137,9 @@ impl<'a> Repair<'a> {
         let Err(reason) = self.repair_segment(offset).await else { return true };
         let Partition { topic, id, log, .. } = &*self.partition;
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
-            if !matches!(self.node.repair_requests.state(*id), Some(RepairState::Unreadable(..))) {
+            if self.node.repair_requests.add_unreadable(*id, offset, error.clone()) {
                 tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
             }
-            self.node.repair_requests.set_state(*id, RepairState::Unreadable(offset, error));
             return false;
         }
         self.retry().await;
@@ -183,12 +171,13 @@ impl<'a> Repair<'a> {
         Ok(())
     }
 
-    /// Tries to repair all fenced holes, and records the result. Scans a segment only after it has changed.
+    /// Tries to repair all fenced holes, and records the result. Scans a segment only if it has changed, or was unreadable.
     pub(super) async fn retry(&self) {
-        if let Some(RepairState::Unreadable(offset, _)) = self.node.repair_requests.state(self.partition.id)
-            && self.at_offset(offset, PartitionLog::fence_corruption).await.is_err()
-        {
-            return;
+        let requests = &self.node.repair_requests;
+        for (id, offset) in requests.unreadable().into_keys().filter(|(id, _)| *id == self.partition.id) {
+            if self.at_offset(offset, PartitionLog::fence_corruption).await.is_ok() {
+                requests.remove_unreadable(id, offset);
+            }
         }
         let log = &self.partition.log;
         let mut failure = "some batches are still corrupt".to_owned();
@@ -203,7 +192,7 @@ impl<'a> Repair<'a> {
             Ok(lost) => RepairState::Lost(lost),
             Err(reason) => RepairState::Failed(reason),
         };
-        self.node.repair_requests.set_state(self.partition.id, state);
+        requests.set_state(self.partition.id, state);
     }
 
     async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {

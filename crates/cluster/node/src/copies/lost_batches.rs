@@ -30,9 +30,7 @@ impl Node {
         repair.retry().await;
         match self.repair_requests.state(id) {
             Some(RepairState::Lost(lost)) => Ok(lost),
-            Some(RepairState::Failed(reason) | RepairState::Unreadable(_, reason))
-                if !repair.partition.log.corrupt_ranges().is_empty() =>
-            {
+            Some(RepairState::Failed(reason)) if !repair.partition.log.corrupt_ranges().is_empty() => {
                 Err(format!("an intact copy may exist, and the broker retries the repair ({reason})"))
             }
             _ => Err("its leader knows no corrupt records; `tidelog cluster status` shows other problems".to_owned()),

@@ -1,6 +1,6 @@
 //! The corrupt batches that reads have found, and the state of their repair.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -8,21 +8,19 @@ use model::{Mutex, PartitionId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// The maximum number of partitions that wait for repair. A disk with more corruption should be replaced.
+/// The maximum number of partitions that wait for repair, and of unreadable offsets. A disk with more corruption should be replaced.
 const MAX_WAITING: usize = 1024;
 
 /// The time for which a successful repair is remembered. Reads that have failed before it are forgotten by then.
 const REPAIRED_MAX_AGE: Duration = Duration::from_secs(60);
 
-/// The result of the last attempt to repair a partition.
+/// The result of the last attempt to repair the corrupt batches of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RepairState {
     /// No corruption was left at this time.
     Repaired(Instant),
     /// Another replica may have an intact copy. The attempt has failed for this reason.
     Failed(String),
-    /// The segment with this offset can't even be scanned, for this reason.
-    Unreadable(i64, String),
     /// No replica has an intact copy of these offsets.
     Lost(Vec<Range<i64>>),
 }
@@ -34,6 +32,8 @@ pub struct RepairRequests {
     added: Notify,
     /// At most one for each partition on this broker.
     states: Mutex<BTreeMap<PartitionId, RepairState>>,
+    /// The offsets whose segments can't even be scanned, with the reasons. Other segments are repaired regardless.
+    unreadable: Mutex<BTreeMap<(PartitionId, i64), String>>,
     state_set: Notify,
 }
 
@@ -68,23 +68,41 @@ impl RepairRequests {
         self.state_set.notify_one();
     }
 
-    /// Returns true if records are still unreadable after a repair, although another replica may have them.
-    pub(crate) fn has_failures(&self) -> bool {
-        self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_) | RepairState::Unreadable(..)))
+    /// Notes that the segment with this offset can't be scanned. Returns true if that is new.
+    pub(super) fn add_unreadable(&self, partition: PartitionId, offset: i64, reason: String) -> bool {
+        let mut unreadable = self.unreadable.lock();
+        self.state_set.notify_one();
+        unreadable.len() < MAX_WAITING && unreadable.insert((partition, offset), reason).is_none()
     }
 
-    /// Returns the partitions with a segment that can't be scanned.
-    pub(super) fn unreadable(&self) -> Vec<PartitionId> {
-        let states = self.states.lock();
-        states.iter().filter(|(_, it)| matches!(it, RepairState::Unreadable(..))).map(|(id, _)| *id).collect()
+    pub(super) fn remove_unreadable(&self, partition: PartitionId, offset: i64) {
+        self.unreadable.lock().remove(&(partition, offset));
+    }
+
+    /// Returns the offsets whose segments can't be scanned, with the reasons.
+    pub fn unreadable(&self) -> BTreeMap<(PartitionId, i64), String> {
+        self.unreadable.lock().clone()
+    }
+
+    /// Forgets a partition that this broker no longer has.
+    pub(super) fn forget(&self, partition: PartitionId) {
+        self.states.lock().remove(&partition);
+        self.unreadable.lock().retain(|(id, _), _| *id != partition);
+    }
+
+    /// Returns true if records are still unreadable after a repair, although another replica may have them.
+    pub(crate) fn has_failures(&self) -> bool {
+        let has_failed = self.states.lock().values().any(|it| matches!(it, RepairState::Failed(_)));
+        has_failed || !self.unreadable.lock().is_empty()
     }
 
     /// Waits until there are partitions whose last repair has failed, and returns them.
-    pub(crate) async fn unrepaired(&self) -> Vec<PartitionId> {
+    pub(crate) async fn unrepaired(&self) -> BTreeSet<PartitionId> {
         loop {
             let has_failed =
                 |(id, state): (&PartitionId, &RepairState)| (!matches!(state, RepairState::Repaired(_))).then_some(*id);
-            let failed: Vec<PartitionId> = self.states.lock().iter().filter_map(has_failed).collect();
+            let mut failed: BTreeSet<PartitionId> = self.states.lock().iter().filter_map(has_failed).collect();
+            failed.extend(self.unreadable.lock().keys().map(|(id, _)| *id));
             if !failed.is_empty() {
                 return failed;
             }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use config::BrokerConfig;
 use controller::{Bootstrap, ClusterImage, Command, Controller, ControllerError, Registration, SubmitError};
 use futures::future::join;
-use model::{BrokerId, ErrorCode, HostPort, RaftGroupId};
+use model::{BrokerId, ErrorCode, HostPort, RaftGroupId, has_majority};
 use peer::{CallError, Message, Peers};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -162,12 +162,10 @@ async fn register_among_others(
 /// That shard may be waiting for it.
 fn can_serve_without_controller(links: &Links, image: &ClusterImage, registration: &Registration) -> bool {
     let (me, connected) = (registration.id, links.connected_brokers());
-    let has_majority = |members: &[BrokerId]| {
-        2 * members.iter().filter(|id| **id == me || connected.contains_key(id)).count() > members.len()
-    };
-    let can_work = |members: &[BrokerId]| members.len() > 1 && members.contains(&me) && has_majority(members);
+    let is_reached = |members: &[BrokerId]| has_majority(members, |id| *id == me || connected.contains_key(id));
+    let can_work = |members: &[BrokerId]| members.len() > 1 && members.contains(&me) && is_reached(members);
     image.broker(me).is_some_and(|known| !known.fenced && registration.is_same_as(known))
-        && !has_majority(image.controllers())
+        && !is_reached(image.controllers())
         && image.shards().any(|shard| can_work(&shard.members))
 }
 

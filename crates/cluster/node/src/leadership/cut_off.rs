@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use controller::ClusterImage;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, RaftGroupId, has_majority};
 use peer::Peers;
 
 use super::conditions::STUCK_AFTER;
@@ -30,9 +30,14 @@ impl Node {
     /// Its knowledge of leaders is then stale, except for groups that it leads under a valid lease. The only brokers
     /// that it knows to be alive are those that it can still reach.
     pub fn is_cut_off(&self, image: &ClusterImage) -> bool {
-        let controllers = image.voters(RaftGroupId::CONTROLLER);
-        let reached = controllers.iter().filter(|voter| !self.has_lost(voter.broker())).count();
-        self.links.peers().is_some() && !controllers.is_empty() && reached * 2 <= controllers.len()
+        self.is_cut_off_for(LOST_AFTER, image)
+    }
+
+    /// Returns true if this broker has not reached a majority of the controller's voters for this time.
+    pub fn is_cut_off_for(&self, time: Duration, image: &ClusterImage) -> bool {
+        let voters = image.voters(RaftGroupId::CONTROLLER);
+        let is_reached = || has_majority(&voters, |voter| self.reached_within(time, voter.broker()));
+        self.links.peers().is_some() && !voters.is_empty() && !is_reached()
     }
 
     /// Returns true if this broker learns of the cluster's changes late or never, so that clients should use another one. It

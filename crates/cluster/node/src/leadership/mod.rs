@@ -134,7 +134,7 @@ impl Node {
             _ => ErrorCode::NotLeaderOrFollower,
         };
         let here = shards.get(&place.shard).ok_or_else(not_here)?;
-        let (term, leads) = answers(here).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let (term, leads) = answers(here).filter(|_| self.is_informed()).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let id = PartitionId { topic: topic.id, index };
         let partition = here.shard.view().get(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         if !partition.is_open() {
@@ -177,9 +177,10 @@ impl Node {
         lead: &Lead,
     ) -> Option<BrokerId> {
         let leads = if lead.leader == self.id() {
-            self.leads_here(place.shard, id)
+            self.leads_here(place.shard, id) && self.is_informed()
         } else {
             lead.resigned_at.is_none_or(|at| at.elapsed() < SUCCESSOR_TIMEOUT || image.replicas(place).len() == 1)
+                && !self.is_long_dead(lead.leader)
         };
         (leads && self.is_live(image, lead.leader)).then_some(lead.leader)
     }
@@ -195,6 +196,12 @@ impl Node {
     pub fn is_live(&self, image: &ClusterImage, id: BrokerId) -> bool {
         let has_stopped = |peers: &Peers| peers.states().borrow().get(&id).is_some_and(PeerState::has_stopped);
         image.broker(id).is_some_and(|broker| !broker.fenced) && !self.links.peers().is_some_and(has_stopped)
+    }
+
+    /// Returns true if a broker's process has ended a while ago. Only a controller without a majority has not fenced it by then.
+    fn is_long_dead(&self, id: BrokerId) -> bool {
+        let is_dead = |state: &PeerState| state.is_gone() && !state.was_up_within(SUCCESSOR_TIMEOUT);
+        self.links.peers().is_some_and(|peers| peers.states().borrow().get(&id).is_some_and(is_dead))
     }
 
     /// Returns true if clients may be told that this broker leads a partition. The broker must have applied the entry

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, RaftGroupId, has_majority};
 use raft::MemberId;
 
 use crate::leadership::conditions::Condition;
@@ -20,7 +20,7 @@ impl Node {
         let (mut count, mut brokers) = (0, BTreeSet::new());
         for members in groups.filter_map(|group| Some(self.links.member(group)?.members())) {
             let lacks_majority = |voters: &&BTreeSet<MemberId>| {
-                voters.contains(&self.voter()) && 2 * voters.iter().filter(is_missing).count() >= voters.len()
+                voters.contains(&self.voter()) && !has_majority(*voters, |voter| !is_missing(&voter))
             };
             if let Some(voters) = members.voters.iter().find(lacks_majority) {
                 count += 1;
@@ -43,20 +43,24 @@ impl Node {
         let image = self.image();
         let hung = self.links.conditions.brokers(Condition::hangs);
         let unwritable = self.links.conditions.brokers(|it| it.hangs() || it.rejects_writes);
-        let needs = |members: &[BrokerId], bad: &BTreeSet<BrokerId>| {
-            let missing = members.iter().filter(|id| bad.contains(id) || self.has_lost(**id)).count();
-            members.len() > 1 && members.iter().any(|id| bad.contains(id)) && 2 * missing >= members.len()
+        let mut blocking = BTreeSet::new();
+        let mut needs = |members: &[BrokerId], bad: &BTreeSet<BrokerId>| {
+            let is_blocked = members.len() > 1 && !has_majority(members, |id| !bad.contains(id) && !self.has_lost(*id));
+            let needed: Vec<BrokerId> = members.iter().copied().filter(|id| is_blocked && bad.contains(id)).collect();
+            blocking.extend(needed.iter().copied());
+            !needed.is_empty()
         };
         let mut effects = Vec::new();
         // A full disk still takes the controller's entries.
         if needs(image.controllers(), &hung) {
             effects.push("the controller can't change the cluster's metadata".to_owned());
         }
-        let partitions: u32 = image.shards().filter(|it| needs(&it.members, &unwritable)).map(|it| it.partitions).sum();
+        let used = image.shards().filter(|it| it.partitions > 0);
+        let partitions: u32 = used.filter(|it| needs(&it.members, &unwritable)).map(|it| it.partitions).sum();
         if partitions > 0 {
             effects.push(format!("{partitions} of the partitions can't be written"));
         }
-        let brokers = unwritable.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
+        let brokers = blocking.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
         let what =
             format!("there is no majority without the bad disks of brokers ({brokers}), so {}", effects.join(", and "));
         let hint = "see the problems of these brokers, and start any broker that is offline";

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use controller::{ClusterImage, Faults, ShardHealth, ShardImage};
 use futures::future::join_all;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, RaftGroupId, has_majority};
 use peer::Peers;
 use raft::MemberId;
 use tokio::time::timeout;
@@ -59,8 +59,8 @@ impl ShardHealth for ReportedHealth {
         let replaced: BTreeSet<BrokerId> = replaced.map(|broker| broker.id).collect();
         let lacks_majority = |shard: &&Arc<ShardImage>| {
             let runs =
-                |id: &&BrokerId| !replaced.contains(id) && !links.conditions.of(**id).stopped.contains(&shard.id.0);
-            shard.members.iter().filter(runs).count() <= shard.members.len() / 2
+                |id: &BrokerId| !replaced.contains(id) && !links.conditions.of(*id).stopped.contains(&shard.id.0);
+            !has_majority(&shard.members, runs)
         };
         let mut leaderless = &links.leaderless_shards(image) | &links.corrupt_shards.lock();
         leaderless.extend(image.shards().filter(lacks_majority).map(|shard| shard.id));

@@ -119,13 +119,10 @@ impl ClassicGroups {
         }
     }
 
-    /// Returns the client ids of the members whose last assignment has a partition.
-    pub(crate) fn assignees(&self, topic: &str, index: i32) -> impl Iterator<Item = &str> {
+    /// Returns the client id of each member, with its last assignment.
+    pub(crate) fn assignments(&self) -> impl Iterator<Item = (&str, Vec<(String, Vec<i32>)>)> {
         let members = self.groups.values().flat_map(|group| group.members.values());
-        let has_it = move |(name, indexes): &(String, Vec<i32>)| name == topic && indexes.contains(&index);
-        let owners =
-            members.filter(move |it| decode_assignment(&it.assignment).is_ok_and(|all| all.iter().any(has_it)));
-        owners.map(|member| member.client_id.as_str())
+        members.filter_map(|member| Some((member.client_id.as_str(), decode_assignment(&member.assignment).ok()?)))
     }
 
     /// Returns the number of members of each group.

@@ -45,14 +45,22 @@ impl Groups {
         readers
     }
 
-    /// Returns the client ids of the members of all groups to which a partition is assigned.
-    pub fn assignees(&self, context: Context<'_>, partition: PartitionId) -> Vec<String> {
-        let Some(topic) = context.cluster.topic_name(partition.topic) else { return Vec::new() };
-        let key = (partition.topic, partition.index);
-        let members = context.store.consumers().flat_map(|(_, group)| group.members.values());
-        let owners =
-            members.filter(|it| it.current.assigned.contains_key(&key) || it.current.revoking.contains_key(&key));
-        let client_ids = owners.map(|member| member.profile.client_id.as_str());
-        client_ids.chain(self.classic.assignees(&topic, partition.index)).map(str::to_owned).collect()
+    /// Returns each wanted partition with the client id of each member, of any group, to which it is assigned.
+    pub fn assignees(&self, context: Context<'_>, wanted: &BTreeSet<PartitionId>) -> Vec<(PartitionId, String)> {
+        let mut found = Vec::new();
+        let mut add = |topic, index, client_id: &str| {
+            found.extend(wanted.get(&PartitionId { topic, index }).map(|id| (*id, client_id.to_owned())));
+        };
+        for member in context.store.consumers().flat_map(|(_, group)| group.members.values()) {
+            let owned = member.current.assigned.keys().chain(member.current.revoking.keys());
+            owned.for_each(|(topic, index)| add(*topic, *index, &member.profile.client_id));
+        }
+        for (client_id, topics) in self.classic.assignments() {
+            for (name, indexes) in topics {
+                let Some((topic, _)) = context.cluster.topic(&name) else { continue };
+                indexes.into_iter().for_each(|index| add(topic, index, client_id));
+            }
+        }
+        found
     }
 }

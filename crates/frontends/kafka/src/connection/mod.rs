@@ -279,7 +279,7 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.broker.queues.close_share_sessions_of(&self.peer);
-        self.broker.queues.release_lanes_of(&self.peer);
+        self.peer.disconnected.stop();
         self.broker.groups.miss_members_of(&self.peer.memberships);
     }
 }

@@ -1,6 +1,6 @@
 //! Remembers the partitions that can't be read here. A file that can't be opened is found only by a read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -106,9 +106,11 @@ impl FailedReads {
         let image = node.image();
         let mut failed = self.failed.lock();
         failed.retain(|partition, (offset, _, time)| is_current(node, *partition, *offset, *time));
-        let (partition, (offset, reason, _)) = failed.first_key_value()?;
+        let mut all = node.repair_requests.unreadable(); // these stay without further reads
+        all.extend(failed.iter().map(|(partition, (offset, reason, _))| ((*partition, *offset), reason.clone())));
+        let ((partition, offset), reason) = all.first_key_value()?;
         let name = image.topic_by_id(partition.topic).map(|topic| topic.name.to_string()).unwrap_or_default();
-        let more = match failed.len() {
+        let more = match all.keys().map(|(partition, _)| partition).collect::<BTreeSet<_>>().len() {
             1 => String::new(),
             all => format!(" (and {} more partitions)", all - 1),
         };

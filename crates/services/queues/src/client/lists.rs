@@ -24,11 +24,14 @@ pub(super) const DELETION_BACKOFF: Duration = Duration::from_millis(10);
 /// The maximum number of those pauses in a push.
 const MAX_ATTEMPTS: usize = 500;
 
-/// The handling of a missing list whose [plain topic](plain_topic) has records.
+/// The handling of a missing list that has a [plain topic](plain_topic).
+#[derive(PartialEq, Eq)]
 enum IfPlain {
-    /// Creates the list, for a command that removes messages.
+    /// Creates the list even if the topic is empty, for a worker. It can then wait for the topic's next record.
+    AlwaysAdopt,
+    /// Creates the list if the topic has records, for another command that removes messages.
     Adopt,
-    /// Returns an error, for a command that must not change a topic.
+    /// Returns an error if the topic has records, for a command that must not change a topic.
     Fail,
 }
 
@@ -112,9 +115,10 @@ impl QueueClient {
         if let Some(queue) = self.list(name, operation)? {
             return Ok(Some(queue));
         }
-        if self.has_plain_records(name).await? {
+        let is_wanted = if_plain == IfPlain::AlwaysAdopt && self.may_adopt(&self.service.image(), name);
+        if is_wanted || self.has_plain_records(name).await? {
             match if_plain {
-                IfPlain::Adopt => self.create_list(name, None).await?,
+                IfPlain::AlwaysAdopt | IfPlain::Adopt => self.create_list(name, None).await?,
                 IfPlain::Fail => return Err(ClientError::PlainTopic(name.clone())),
             }
         }
@@ -135,10 +139,6 @@ impl QueueClient {
     /// Takes up to `count` messages from an end of a list, or returns `None` if it is empty.
     pub async fn pop(&self, name: &Name, from: End, count: u64) -> Result<Option<Popped>, ClientError> {
         self.pause_for_quota(Traffic::Received).await;
-        if self.may_adopt(&self.service.image(), name) {
-            self.check_queue(Operation::Read, name)?;
-            self.create_list(name, None).await?;
-        }
         Ok(self.select(name, Selection::Next { from, count }).await?.filter(|it| !it.messages().is_empty()))
     }
 
@@ -199,7 +199,11 @@ impl QueueClient {
     }
 
     async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
-        let if_plain = if matches!(selection, Selection::Range { .. }) { IfPlain::Fail } else { IfPlain::Adopt };
+        let if_plain = match selection {
+            Selection::Next { .. } => IfPlain::AlwaysAdopt,
+            Selection::Equal { .. } => IfPlain::Adopt,
+            Selection::Range { .. } => IfPlain::Fail,
+        };
         let Some(queue) = self.find_list(name, Operation::Read, if_plain).await? else { return Ok(None) };
         let from = self.readable(queue)?;
         self.check_deliverable(&from)?;

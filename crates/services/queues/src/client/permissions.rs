@@ -124,15 +124,10 @@ impl QueueClient {
         path: impl FnOnce() -> String,
     ) -> bool {
         let permissions = self.client().permissions(image);
-        let by_alias = |alias: &str| permissions.may_by_alias(operation, alias, topic);
-        let by_key = |key: Name| {
-            let by_path = operation != Operation::Write && by_alias(&key.path()); // sending needs an exchange's path
-            by_path || key.bare().is_some_and(by_alias) || by_alias(key.topic_name().as_str())
-        };
+        // Sending needs the path of an exchange.
+        let aliases = || name.aliases().filter(|it| operation != Operation::Write || Name::from_path(it).is_none());
         let is_allowed = permissions.may(operation, ResourceType::Topic, topic)
-            || name.bare().is_some_and(by_alias)
-            || name.unescaped().is_some_and(by_key)
-            || by_alias(&path());
+            || aliases().chain([path()]).any(|alias| permissions.may_by_alias(operation, &alias, topic));
         (is_allowed && !permissions.denies_queue(operation, name))
             || (self.acts_as_administrator && permissions.may(Operation::Alter, ResourceType::Cluster, CLUSTER))
     }

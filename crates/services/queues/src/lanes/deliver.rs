@@ -46,7 +46,7 @@ impl Lane {
     /// is the consumer's fetch offset in the lane. Records that the lane has already delivered at or after `offset` are
     /// released first.
     pub(super) async fn deliver(
-        self: &Arc<Self>,
+        &self,
         service: &Arc<Queues>,
         offset: i64,
         limit: &mut PrefetchLimit,
@@ -67,9 +67,9 @@ impl Lane {
         let now = Instant::now();
         let max_count = {
             let mut held = self.held();
-            let before = held.count_of(limit.connection, now);
-            if held.connection.replace(limit.connection) != Some(limit.connection) {
-                model::spawn(self.clone().note_worker(service.clone(), limit.client));
+            let before = held.count_of(limit.holder.connection, now);
+            if !held.is_of(limit.holder.connection) {
+                held.holder = Some(limit.holder.clone());
             }
             held.records.retain(|(at, until)| *at < offset && *until > now);
             limit.for_next_lane(before, held.records.len())
@@ -88,14 +88,19 @@ impl Lane {
         }
         let lock_ms = u64::try_from(service.shares.settings_of(service, &self.queue).limits.lock_ms).unwrap_or(0);
         let until = now + Duration::from_millis(lock_ms);
-        let first = match self.append_references(service, &messages, offset, limit.client).await {
+        let first = match self.append_references(service, &messages, offset, limit.holder.client).await {
             Ok(first) => first,
             Err(err) => {
                 self.release_undelivered(service, messages.iter().map(Message::reference).collect(), until);
                 return Err(err);
             }
         };
-        self.held().records.extend((first..).zip(&messages).map(|(at, _)| (at, until)));
+        let mut held = self.held();
+        held.records.extend((first..).zip(&messages).map(|(at, _)| (at, until)));
+        if held.holder.as_mut().is_some_and(|holder| !std::mem::replace(&mut holder.has_received, true)) {
+            service.lanes.new_holder.notify_one(); // a worker may leave its group within moments
+        }
+        drop(held);
         limit.held += messages.len();
         self.batch(first, &messages).map(Some)
     }

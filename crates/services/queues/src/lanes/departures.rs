@@ -7,68 +7,70 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Peer;
+use futures::future::join_all;
 use model::{ErrorCode, Verdict};
-use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::lanes::lane::Lane;
+use crate::lanes::lane::{Holder, Lane};
 use crate::lanes::reference::ClientTag;
 use crate::service::Queues;
 
-/// The interval at which the groups are asked about the worker of a closed connection.
+/// The interval at which the groups are asked about workers that may have gone.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-impl Queues {
-    /// Starts to watch the lanes that a closed connection was the last to fetch from.
-    pub fn release_lanes_of(self: &Arc<Self>, peer: &Peer) {
-        let Some(runtime) = Handle::try_current().ok().filter(|_| self.lanes.exist(&self.image())) else { return };
-        for lane in self.lanes.led.lock().values().filter(|lane| lane.is_left_by(self, peer.connection)) {
-            model::spawn_in(&runtime, lane.clone().watch_worker(self.clone(), peer.connection));
+/// Runs until the broker stops. It sleeps until a lane has delivered its first records.
+pub async fn watch_workers(service: Arc<Queues>) {
+    loop {
+        let has_lanes = service.lanes.lane_count() > 0;
+        tokio::select! {
+            biased;
+            () = service.stop.requested() => return,
+            () = service.lanes.new_holder.notified() => {}
+            _ = service.tick(CHECK_INTERVAL), if has_lanes => {}
         }
+        service.check_workers().await.ok(); // the next round asks again
+    }
+}
+
+impl Queues {
+    /// Asks the groups about all workers that hold records, except for the connected ones that are known as members.
+    async fn check_workers(self: &Arc<Self>) -> Result<(), ErrorCode> {
+        let doubtful = |lane: &Arc<Lane>| Some((lane.clone(), lane.doubtful_holder(self)?));
+        let lanes: Vec<_> = self.lanes.led.lock().values().filter_map(doubtful).collect();
+        if lanes.is_empty() {
+            return Ok(());
+        }
+        let assignees = self.groups.assignees(&lanes.iter().map(|(lane, _)| lane.partition.id).collect()).await?;
+        let assigned: Vec<_> = assignees.iter().map(|(id, client)| (*id, ClientTag::of(Some(client)))).collect();
+        let mut releases = Vec::new();
+        for (lane, holder) in &lanes {
+            if assigned.contains(&(lane.partition.id, holder.client)) {
+                lane.held().note_member(holder.connection);
+            } else if holder.is_member {
+                releases.push(lane.release(self, holder));
+            }
+        }
+        join_all(releases).await.into_iter().collect()
     }
 }
 
 impl Lane {
-    /// Notes whether a client that has begun to fetch is a member of a group.
-    pub(super) async fn note_worker(self: Arc<Self>, service: Arc<Queues>, client: ClientTag) {
-        let is_member = self.is_assigned_to(&service, client).await == Ok(true);
-        self.held().member = is_member.then_some(client);
+    /// Returns the worker that holds locks, if it has disconnected or is not known as a member.
+    fn doubtful_holder(&self, service: &Queues) -> Option<Holder> {
+        let held = self.held();
+        let holder = held.holder.as_ref().filter(|it| !it.is_member || it.disconnected.is_requested())?;
+        (held.count_of(holder.connection, Instant::now()) > 0 && self.partition.holds(service)).then(|| holder.clone())
     }
 
-    async fn is_assigned_to(&self, service: &Queues, client: ClientTag) -> Result<bool, ErrorCode> {
-        Ok(service.groups.assignees(self.partition.id).await?.iter().any(|id| ClientTag::of(Some(id)) == client))
-    }
-
-    /// Returns true if this connection has fetched last, and some records may be unacknowledged.
-    fn is_left_by(&self, service: &Queues, connection: u64) -> bool {
-        let is_last = self.held().connection == Some(connection);
-        is_last && self.acknowledged() < self.bounds().1 && self.partition.holds(service)
-    }
-
-    /// Waits until the worker of a closed connection is gone, or is back, or its locks have expired.
-    async fn watch_worker(self: Arc<Self>, service: Arc<Queues>, connection: u64) {
-        let lock_ms = service.shares.settings_of(&service, &self.queue).limits.lock_ms;
-        let expiry = Instant::now() + Duration::from_millis(u64::try_from(lock_ms).unwrap_or(0));
-        while !service.stop.requested_within(CHECK_INTERVAL).await && Instant::now() < expiry {
-            let member = self.held().member;
-            let Some(client) = member.filter(|_| self.is_left_by(&service, connection)) else { return };
-            if self.is_assigned_to(&service, client).await == Ok(false)
-                && self.release(&service, connection, client).await.is_ok()
-            {
-                return;
-            }
-        }
-    }
-
-    async fn release(&self, service: &Arc<Queues>, connection: u64, client: ClientTag) -> Result<(), ErrorCode> {
+    async fn release(&self, service: &Arc<Queues>, holder: &Holder) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
-        if !self.is_left_by(service, connection) {
+        if !self.held().is_of(holder.connection) {
             return Ok(());
         }
         let mut abandoned = self.deliveries(service, self.acknowledged(), self.bounds().1).await?;
-        abandoned.retain(|delivery| delivery.may_be_acknowledged_by(Some(client)));
+        abandoned.retain(|delivery| delivery.may_be_acknowledged_by(Some(holder.client)));
+        self.settle(service, &abandoned, Verdict::Release).await?;
         self.held().records.retain(|(offset, _)| abandoned.binary_search_by_key(offset, |it| it.offset).is_err());
-        self.settle(service, &abandoned, Verdict::Release).await
+        Ok(())
     }
 }

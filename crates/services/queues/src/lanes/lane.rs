@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
-use node::LedPartition;
+use node::{LedPartition, Stop};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
@@ -33,23 +33,38 @@ pub(super) struct Lane {
 /// The unacknowledged records that a lane has delivered to its consumer.
 #[derive(Default)]
 pub(super) struct Held {
-    /// The id of the consumer's connection.
-    pub(super) connection: Option<u64>,
-    /// The consumer's client id, if a group had assigned the lane to it when it began to fetch.
-    pub(super) member: Option<ClientTag>,
+    /// The consumer that has fetched last.
+    pub(super) holder: Option<Holder>,
     /// The lane offset of each record, and the time at which its lock expires.
     pub(super) records: VecDeque<(i64, Instant)>,
 }
 
+/// A consumer of a lane.
+#[derive(Clone)]
+pub(super) struct Holder {
+    pub(super) connection: u64,
+    pub(super) disconnected: Arc<Stop>,
+    pub(super) client: ClientTag,
+    /// True once a group is known to have assigned it the lane.
+    pub(super) is_member: bool,
+    /// True once it has got records of the lane.
+    pub(super) has_received: bool,
+}
+
 impl Held {
+    /// Returns true if this connection has fetched last.
+    pub(super) fn is_of(&self, connection: u64) -> bool {
+        self.holder.as_ref().is_some_and(|holder| holder.connection == connection)
+    }
+
+    pub(super) fn note_member(&mut self, connection: u64) {
+        self.holder.iter_mut().filter(|it| it.connection == connection).for_each(|it| it.is_member = true);
+    }
+
     /// Returns the number of records that `connection` holds with unexpired locks. This is 0 if another connection
     /// holds the lane's records.
     pub(super) fn count_of(&self, connection: u64, now: Instant) -> usize {
-        if self.connection == Some(connection) {
-            self.records.iter().filter(|(_, until)| *until > now).count()
-        } else {
-            0
-        }
+        if self.is_of(connection) { self.records.iter().filter(|(_, until)| *until > now).count() } else { 0 }
     }
 }
 

@@ -42,6 +42,7 @@ use controller::ClusterImage;
 use lane::Lane;
 use model::{Mutex, PartitionId};
 use node::is_queue;
+use tokio::sync::Notify;
 
 /// The lanes that this broker leads.
 #[derive(Default)]
@@ -51,6 +52,8 @@ pub struct Lanes {
     exist: ArcSwap<(u64, bool)>,
     /// A request counter, used to rotate the source partition that a lane reads first.
     turns: AtomicUsize,
+    /// Notified when a lane has delivered its first records to a connection.
+    new_holder: Notify,
 }
 
 impl Lanes {

@@ -9,7 +9,7 @@ use model::PartitionId;
 use node::prefetch_of;
 use tokio::time::Instant;
 
-use crate::lanes::lane::Lane;
+use crate::lanes::lane::{Holder, Lane};
 use crate::lanes::reference::ClientTag;
 use crate::service::Queues;
 use crate::shares::workers::Worker;
@@ -18,10 +18,8 @@ use crate::shares::workers::Worker;
 pub(super) struct PrefetchLimit {
     /// One lane of the queue.
     pub(super) lane: Arc<Lane>,
-    /// The id of the consumer's connection.
-    pub(super) connection: u64,
+    pub(super) holder: Holder,
     pub(super) worker: Worker,
-    pub(super) client: ClientTag,
     /// The maximum number of records that the consumer may hold.
     pub(super) prefetch: usize,
     /// The number of records that the consumer holds now.
@@ -49,11 +47,17 @@ impl Queues {
     /// Returns a consumer's prefetch limit for the queue that `lane` belongs to. Its `lanes` count starts at 0.
     pub(super) fn prefetch_limit(&self, lane: &Arc<Lane>, client: Client<'_>) -> PrefetchLimit {
         let prefetch = self.image().topic_by_id(lane.partition.id.topic).map_or(0, |queue| prefetch_of(queue));
+        let holder = Holder {
+            connection: client.peer.connection,
+            disconnected: client.peer.disconnected.clone(),
+            client: ClientTag::of(client.id),
+            is_member: false,
+            has_received: false,
+        };
         let limit = PrefetchLimit {
             lane: lane.clone(),
-            connection: client.peer.connection,
+            holder,
             worker: Worker::new(client.id, client.peer.address.ip()),
-            client: ClientTag::of(client.id),
             prefetch,
             held: 0,
             lanes: 0,
@@ -68,7 +72,7 @@ impl Queues {
         let queue = limit.lane.partition.id.topic;
         let lanes = self.lanes.led.lock();
         let of_queue = PartitionId { topic: queue, index: 0 }..=PartitionId { topic: queue, index: i32::MAX };
-        let counted = lanes.range(of_queue).map(|(_, lane)| (lane, lane.held().count_of(limit.connection, now)));
+        let counted = lanes.range(of_queue).map(|(_, lane)| (lane, lane.held().count_of(limit.holder.connection, now)));
         let mut total = 0;
         let holding = counted.filter(|(lane, count)| *count > 0 && lane.partition.holds(self)).map(|(lane, count)| {
             total += count;

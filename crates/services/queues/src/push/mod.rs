@@ -40,12 +40,12 @@ pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use controller::{ClusterImage, TopicImage};
 use model::{BrokerId, Mutex, RwLock, TopicId};
-use node::{Node, PauseLease};
+use node::Node;
 use push_queue::{Command, Gateway, Meter, QueueId, Receipt, RunningLease, Streams, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -73,8 +73,8 @@ pub struct PushQueues {
     pub(crate) kept_lists: Mutex<BTreeSet<QueueId>>,
     /// The reason why this broker serves no connections now.
     pub(crate) unavailable: watch::Sender<Option<Unavailable>>,
-    /// False if this broker may have missed changes of the cluster image.
-    is_current: AtomicBool,
+    /// The [interruptions](Node::interruptions) before the last refresh. With each one, this broker may have missed changes.
+    refreshed_after: AtomicU64,
     pub(crate) owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
     /// True if a task has ended, so that the supervisor may have to start another.
     needs_scan: AtomicBool,
@@ -96,7 +96,6 @@ pub struct PushQueues {
     streams: Streams,
     /// Held by the one task that asks the controller for those changes.
     refreshing: tokio::sync::Mutex<()>,
-    lease: PauseLease,
 }
 
 /// The reason why a broker serves no connections.
@@ -135,7 +134,7 @@ impl PushQueues {
             requests: watch::Sender::default(),
             kept_lists: Mutex::default(),
             unavailable: watch::Sender::new(None),
-            is_current: AtomicBool::new(false),
+            refreshed_after: AtomicU64::new(0),
             owned: RwLock::default(),
             needs_scan: AtomicBool::new(false),
             wake_supervisor: Notify::new(),
@@ -150,7 +149,6 @@ impl PushQueues {
             awaited: Awaited::default(),
             streams: Streams::default(),
             refreshing: tokio::sync::Mutex::default(),
-            lease: PauseLease::default(),
         }
     }
 

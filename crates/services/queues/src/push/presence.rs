@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{Change, ChangeError};
 use controller::{SubmitError, TopicSpec};
-use model::RaftGroupId;
 use node::{ISOLATED_AFTER, LeaseEpoch};
 use tokio::time::timeout_at;
 
@@ -15,24 +14,14 @@ use crate::push::Unavailable;
 use crate::service::Queues;
 
 impl Queues {
-    /// Notes whether this broker reaches a majority. Its connections close if it has not for a while.
-    pub(super) fn check_isolation(&self) {
-        let image = self.image();
-        let push = &self.push;
-        self.renew_lease();
-        let is_cut_off = self.is_cut_off(&image);
-        if is_cut_off {
-            self.note_cut_off();
-            push.is_current.store(false, Ordering::Relaxed);
-        }
-        let is_isolated = is_cut_off && {
-            let voters = image.voters(RaftGroupId::CONTROLLER);
-            2 * voters.iter().filter(|voter| self.reached_within(ISOLATED_AFTER, voter.broker())).count()
-                <= voters.len()
-        };
+    /// Closes the connections if this broker has not reached a majority for a while, or was paused since `epoch`.
+    pub(super) fn check_isolation(&self, epoch: &mut LeaseEpoch) {
+        let was_paused = std::mem::replace(epoch, self.renew_lease()) != *epoch;
+        let is_isolated = self.is_cut_off_for(ISOLATED_AFTER, &self.image());
         let reason = self.check_fence().err().or(is_isolated.then_some(Unavailable::Isolated));
-        push.unavailable.send_if_modified(|current| {
-            *current != Some(Unavailable::Stopping) && std::mem::replace(current, reason) != reason
+        self.push.unavailable.send_if_modified(|current| {
+            let has_changed = *current != Some(Unavailable::Stopping) && std::mem::replace(current, reason) != reason;
+            has_changed || was_paused // connections then check their lease
         });
     }
 
@@ -45,18 +34,6 @@ impl Queues {
     pub(crate) fn check_may_deliver(&self) -> Result<(), Unavailable> {
         self.check_fence()?;
         if self.backups.may_be_taken_over() { Err(Unavailable::NoBucket) } else { Ok(()) }
-    }
-
-    /// After a long pause, this broker may have missed changes, and the silence of the others means nothing.
-    fn renew_lease(&self) {
-        if !self.watches_cluster() {
-            return; // the supervisor may sleep, which is no pause
-        }
-        self.push.lease.renew(ISOLATED_AFTER, || {
-            self.note_cut_off();
-            self.push.is_current.store(false, Ordering::Relaxed);
-            self.push.unavailable.send_modify(|_| {}); // makes connections check their lease
-        });
     }
 
     /// Returns true if this broker has to notice a pause or a lost majority, because it may serve queues or check
@@ -73,22 +50,24 @@ impl Queues {
     /// Returns an error if the others may have given up on this broker since a connection was opened. The connection must
     /// then end, without routing another message.
     pub(crate) fn check_lease(&self, opened: LeaseEpoch) -> Result<(), Unavailable> {
-        let is_valid = self.links.peers().is_none() || self.push.lease.has_held(opened, ISOLATED_AFTER);
-        if is_valid { Ok(()) } else { Err(Unavailable::Isolated) }
+        if self.has_held_lease(opened) { Ok(()) } else { Err(Unavailable::Isolated) }
     }
 
     /// Brings the definitions up to date after a start, a pause or a loss of contact, so that no message is routed by old
     /// ones. They stay up to date while the lease holds.
     pub(crate) async fn refresh_topology(&self) -> Result<LeaseEpoch, SubmitError> {
-        self.renew_lease();
-        let epoch = self.push.lease.epoch();
-        if !self.push.is_current.load(Ordering::Relaxed) {
+        let (epoch, interruptions) = (self.renew_lease(), self.interruptions());
+        if !self.is_refreshed() {
             self.backups.await_first_upload().await;
             self.controller.refresh().await?;
             self.delete_abandoned_queues().await?;
-            self.push.is_current.store(self.push.lease.epoch() == epoch, Ordering::Relaxed);
+            self.push.refreshed_after.fetch_max(interruptions, Ordering::Relaxed);
         }
         Ok(epoch)
+    }
+
+    fn is_refreshed(&self) -> bool {
+        self.push.refreshed_after.load(Ordering::Relaxed) == self.interruptions()
     }
 
     /// Brings users and ACLs up to date before a Kafka request, like [`refresh_topology`](Self::refresh_topology). Gives up if
@@ -98,12 +77,12 @@ impl Queues {
             return;
         }
         self.renew_lease();
-        if !self.push.is_current.load(Ordering::Relaxed) && self.push.unavailable.borrow().is_none() {
+        if !self.is_refreshed() && self.push.unavailable.borrow().is_none() {
             let refresh = async {
                 let _turn = self.push.refreshing.lock().await;
                 self.refresh_topology().await
             };
-            timeout_at(self.cut_off_at() + ISOLATED_AFTER, Box::pin(refresh)).await.ok();
+            timeout_at(self.interrupted_at() + ISOLATED_AFTER, Box::pin(refresh)).await.ok();
         }
     }
 

@@ -38,10 +38,11 @@ pub async fn supervise_queues(service: Arc<Queues>) {
     let mut images = service.controller.watch();
     let mut scanned = Leadership::default();
     let mut presences = BTreeMap::new();
+    let mut epoch = service.renew_lease();
     let mut deletion: Option<BoxFuture<'_, Result<(), SubmitError>>> = None;
     loop {
         images.mark_unchanged();
-        service.check_isolation();
+        service.check_isolation(&mut epoch);
         let has_lost_broker = service.check_presences(&mut presences);
         let leadership = service.leadership_of_queues();
         if push.needs_scan.swap(false, Ordering::Relaxed) || has_lost_broker || leadership != scanned {

@@ -7,15 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
-use model::BrokerId;
+use model::{BrokerId, ErrorCode, PartitionId};
 use tokio::time::{Instant, sleep};
-use wire::messages::InitProducerIdRequest;
 
 use super::operator::{cluster, create, metadata, set, until};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
-use crate::sim::client::{Admin, Connection, Context, NewTopic};
+use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
-use crate::sim::fleet::{address, client_of};
+use crate::sim::fleet::client_of;
 use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::topics::Topic;
 use crate::sim::{Summary, heal, run_with_bad_disk, status};
@@ -414,55 +413,40 @@ fn status_says_that_a_full_disk_and_a_dead_broker_leave_no_majority() {
     });
 }
 
-/// Returns five brokers, of which 1 and 2 are dead. So broker 3 is the controller's last voter.
-async fn cluster_without_controller() -> Context {
-    let context = cluster(1, 5, &[]).await;
-    assert!(start_all(&context, &context.fleet.nodes()[3..], "to join").await);
-    create(&context, "orders", 10, 3).await;
-    sleep(BALANCING_TIME).await;
-    assert_eq!(context.fleet.nodes()[0].broker().unwrap().image().controllers(), [1, 2, 3].map(BrokerId));
-    all_down(&context.fleet.nodes()[..2], Down::Kill).await;
-    sleep(BALANCING_TIME).await;
-    context
-}
-
 #[test]
-fn shards_with_a_majority_serve_without_the_controller_also_after_restarts() {
-    for (restarted, how) in [(2, Down::Kill), (2, Down::Stop), (3, Down::Kill), (4, Down::PowerCut)] {
+fn an_unreadable_segment_and_a_corrupt_one_are_both_remembered() {
+    for (corrupt_replicas, is_unreadable_first) in [(1, true), (1, false), (3, true), (3, false)] {
         in_simulated_time(1, async {
-            let context = cluster_without_controller().await;
-            let node = &context.fleet.nodes()[restarted];
-            node.down(how).await;
-            assert!(start_all(&context, slice::from_ref(node), "without a controller").await);
-            sleep(BALANCING_TIME).await;
-            let state = status::fetch(&context).await.unwrap();
-            let mut working = BTreeSet::new();
-            for partition in &state.topics.iter().find(|topic| topic.name == "orders").unwrap().partitions {
-                let has_majority = partition.replicas.iter().filter(|id| id.0 > 2).count() >= 2;
-                assert_eq!(partition.leader.is_some(), has_majority, "{restarted} {how:?}: {partition:?}");
-                working.extend(has_majority.then_some(partition.index));
+            let context = cluster(1, 3, &["log.segment.bytes=1048576", "journal.checkpoint.bytes=1048576"]).await;
+            let topic = create(&context, "orders", 1, 3).await;
+            let is_accepted = |(_, code): &(String, ErrorCode)| *code == ErrorCode::None;
+            for _ in 0..6 {
+                until("written", async || write_to_all(&context, &topic, 600 << 10).await.iter().any(is_accepted))
+                    .await;
             }
-            assert!(!working.is_empty());
-            assert!(
-                heal::are_written_within(&context, |it| working.contains(&it.index), None, heal::RECOVERY_TIMEOUT)
-                    .await
-            );
+            sleep(BALANCING_TIME).await;
+            let nodes = context.fleet.nodes();
+            let id = PartitionId { topic: topic.id, index: 0 };
+            let segment = |at: usize, offset: i64| {
+                let dirs = nodes[at].disk().list("data/topics/orders".as_ref()).unwrap();
+                PathBuf::from(format!("data/topics/orders/{}/{offset:020}.log", dirs[0].name))
+            };
+            for is_unreadable in [is_unreadable_first, !is_unreadable_first] {
+                if is_unreadable {
+                    nodes[0].disk().fail_reads(segment(0, 2).to_str().unwrap(), 0..u64::MAX);
+                    nodes[0].broker().unwrap().node().repair(id, 2).await;
+                } else {
+                    (0..corrupt_replicas).for_each(|at| nodes[at].disk().flip_bit(&segment(at, 0), 1000, 1).unwrap());
+                    for node in nodes[..corrupt_replicas].iter().rev() {
+                        node.broker().unwrap().node().repair(id, 0).await;
+                    }
+                }
+            }
+            let broker = nodes[0].broker().unwrap();
+            let case = format!("{corrupt_replicas} {is_unreadable_first}");
+            assert!(broker.partitions.failed_reads.problem(&broker).is_some(), "{case}");
+            assert_eq!(broker.node().lost_batches(id).await.is_ok(), corrupt_replicas == 3, "{case}");
+            assert!(super::operator::status(&context).await.contains("orders-0 can't be read"), "{case}");
         });
     }
-}
-
-#[test]
-fn new_idempotent_producers_start_while_the_controller_has_no_majority() {
-    in_simulated_time(1, async {
-        let context = cluster_without_controller().await;
-        let mut ids = BTreeSet::new();
-        for node in &context.fleet.nodes()[2..] {
-            let mut connection = Connection::open(&context, &address(node.id()), "producer").unwrap();
-            for _ in 0..2_000 {
-                let request = InitProducerIdRequest::default().with_transactional_id(None);
-                let response = connection.call(4, &request).await.unwrap();
-                assert!(response.error_code == 0 && ids.insert(response.producer_id), "{response:?}");
-            }
-        }
-    });
 }

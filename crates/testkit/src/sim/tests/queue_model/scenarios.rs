@@ -455,3 +455,16 @@ fn the_job_of_a_kafka_worker_is_released_when_it_has_lost_both_its_connection_an
         });
     }
 }
+
+#[test]
+fn a_kafka_worker_is_recognized_as_a_member_although_the_first_answer_says_otherwise() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let (at, worker) = (player.at(0), player.at(0));
+        at.send(Via::Kafka, 1).await.unwrap();
+        assert_eq!(worker.fetch_from_lane(0).await.unwrap().unwrap().number, 1);
+        sleep(SECOND).await;
+        join(&player, CLIENT_ID, 0).await;
+        drop(worker);
+        assert_eq!(at.receive(Via::Cli, 20, Verdict::Accept).await.unwrap(), Some(1));
+    });
+}
