@@ -236,7 +236,7 @@ impl Connection {
         }
     }
 
-    fn version<R: Request>(&self) -> Result<i16, ClientError> {
+    pub(crate) fn version<R: Request>(&self) -> Result<i16, ClientError> {
         let unsupported = || ClientError::Unsupported { address: self.address.clone(), api: R::API.name() };
         self.served.best(R::API).ok_or_else(unsupported)
     }

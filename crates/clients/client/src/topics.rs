@@ -256,7 +256,11 @@ impl Client {
     /// # Errors
     /// Returns [`ClientError::UnknownTopic`], or the broker's error.
     pub async fn delete_topic(&self, name: &str) -> Result<(), ClientError> {
-        let state = DeleteTopicState::default().with_name(Some(wire::messages::TopicName(text(name))));
+        // A repeated request must not delete a new topic with this name.
+        let state = match self.id_for_deletion(name).await {
+            Some(id) => DeleteTopicState::default().with_name(None).with_topic_id(id.0),
+            None => DeleteTopicState::default().with_name(Some(wire::messages::TopicName(text(name)))),
+        };
         let request = DeleteTopicsRequest::default().with_topics(vec![state]).with_timeout_ms(self.timeout_ms());
         let mut retry = self.retry();
         loop {
@@ -264,7 +268,7 @@ impl Client {
             let result =
                 results.first().ok_or_else(|| ClientError::Invalid("an empty response to DeleteTopics".into()))?;
             match ErrorCode::from_code(result.error_code) {
-                ErrorCode::None => return Ok(()),
+                ErrorCode::None | ErrorCode::UnknownTopicId => return Ok(()),
                 ErrorCode::UnknownTopicOrPartition => return Err(self.unknown_topic(name).await),
                 code => {
                     let message = result.error_message.as_ref().map(StrBytes::to_string);
@@ -272,6 +276,13 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// Returns the id of a topic, if the cluster knows the topic and can delete it by its id.
+    async fn id_for_deletion(&self, name: &str) -> Option<TopicId> {
+        const IDS_SINCE: i16 = 6;
+        let version = self.any_broker().await.ok()?.version::<DeleteTopicsRequest>().ok()?;
+        Some(self.describe(name, false).await.ok()?.id).filter(|id| *id != TopicId::NIL && version >= IDS_SINCE)
     }
 
     pub(crate) fn timeout_ms(&self) -> i32 {

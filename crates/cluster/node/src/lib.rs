@@ -20,7 +20,7 @@
 //! | `live_config`, `topics` | settings that change while the broker runs; topic settings |
 //! | `dead_letter_topics` | topics that may receive the dead letters of share groups |
 //! | `topic_kinds` | topics that clients may not write to: queues, and the copies of mirrors |
-//! | `image_sync` | waiting until all brokers have the newest image |
+//! | `image_sync`, `presence`, `interruptions` | bringing the newest image to all brokers, also after a pause |
 
 mod bucket_access;
 mod calls;
@@ -31,6 +31,7 @@ mod directory;
 mod error;
 mod host;
 mod image_sync;
+mod interruptions;
 mod joining;
 mod leadership;
 mod live_config;

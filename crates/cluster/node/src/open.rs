@@ -201,8 +201,8 @@ impl Node {
             model::spawn(moves::run(self.clone()));
             model::spawn(maintenance::run(self.clone()));
             model::spawn(bad_disk::run(self.clone()));
-            model::spawn(crate::image_sync::poll_while_stuck(self.clone()));
-            model::spawn(crate::presence::run(self.clone()));
+            model::spawn(crate::image_sync::poll_while_behind(self.clone()));
+            model::spawn(crate::interruptions::run(self.clone()));
             model::spawn(followed::run(self.clone()));
         } else {
             model::spawn(restarts::run(self.clone()));

@@ -174,9 +174,9 @@ impl<'a> Repair<'a> {
     /// Tries to repair all fenced holes, and records the result. Scans a segment only if it has changed, or was unreadable.
     pub(super) async fn retry(&self) {
         let requests = &self.node.repair_requests;
-        for (id, offset) in requests.unreadable().into_keys().filter(|(id, _)| *id == self.partition.id) {
+        for offset in requests.unreadable_in(self.partition.id) {
             if self.at_offset(offset, PartitionLog::fence_corruption).await.is_ok() {
-                requests.remove_unreadable(id, offset);
+                requests.remove_unreadable(self.partition.id, offset);
             }
         }
         let log = &self.partition.log;

@@ -75,6 +75,11 @@ impl RepairRequests {
         unreadable.len() < MAX_WAITING && unreadable.insert((partition, offset), reason).is_none()
     }
 
+    pub(super) fn unreadable_in(&self, partition: PartitionId) -> Vec<i64> {
+        let unreadable = self.unreadable.lock();
+        unreadable.range((partition, i64::MIN)..=(partition, i64::MAX)).map(|((_, offset), _)| *offset).collect()
+    }
+
     pub(super) fn remove_unreadable(&self, partition: PartitionId, offset: i64) {
         self.unreadable.lock().remove(&(partition, offset));
     }

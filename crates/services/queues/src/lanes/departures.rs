@@ -4,6 +4,7 @@
 //! Live workers lose connections too. So a worker is gone only if its connection has closed, no other one has fetched from
 //! the lane since, and its consumer group no longer assigns it the lane. A worker without a group keeps its locks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,7 +42,7 @@ impl Queues {
             return Ok(());
         }
         let assignees = self.groups.assignees(&lanes.iter().map(|(lane, _)| lane.partition.id).collect()).await?;
-        let assigned: Vec<_> = assignees.iter().map(|(id, client)| (*id, ClientTag::of(Some(client)))).collect();
+        let assigned: BTreeSet<_> = assignees.iter().map(|(id, client)| (*id, ClientTag::of(Some(client)))).collect();
         let mut releases = Vec::new();
         for (lane, holder) in &lanes {
             if assigned.contains(&(lane.partition.id, holder.client)) {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const CLIENT_HEADER: &[u8] = b"client";
 
 /// A checksum of a client id. It tells the commits of a worker from those of other tools, and is not access control.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClientTag(u32);
 
 impl ClientTag {

@@ -59,7 +59,11 @@ impl Queues {
         let (epoch, interruptions) = (self.renew_lease(), self.interruptions());
         if !self.is_refreshed() {
             self.backups.await_first_upload().await;
-            self.controller.refresh().await?;
+            tokio::select! {
+                biased;
+                () = self.until_isolated() => return Err(SubmitError::NotController { leader: None }),
+                refreshed = self.controller.refresh() => refreshed?,
+            }
             self.delete_abandoned_queues().await?;
             self.push.refreshed_after.fetch_max(interruptions, Ordering::Relaxed);
         }

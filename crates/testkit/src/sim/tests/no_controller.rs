@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
 
-use client::OffsetAt;
+use client::{ManagementRequest, NewTopic, OffsetAt};
 use model::{BrokerId, PartitionId};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use wire::messages::InitProducerIdRequest;
 
 use super::operator::{cluster, create, until};
@@ -141,5 +141,52 @@ fn brokers_that_were_all_frozen_serve_again_once_the_controller_is_back() {
         sleep(10 * BALANCING_TIME).await;
         assert!(start_all(&context, dead, "again").await);
         assert!(heal::is_led(&context, None).await);
+    });
+}
+
+#[test]
+fn a_broker_learns_of_a_deletion_from_the_last_voter() {
+    in_simulated_time(1, async {
+        let (context, topic) = five_brokers().await;
+        let nodes = context.fleet.nodes();
+        let has_topic = |at: usize| nodes[at].broker().unwrap().image().topic_by_id(topic.id).is_some();
+        let routes = || [1, 2, 3, 5].into_iter().flat_map(|other| [(other, 4), (4, other)]);
+        context.fleet.links().cut(routes());
+        client_of(&context.fleet).delete_topic("orders").await.unwrap();
+        all_down(&nodes[..2], Down::Kill).await;
+        assert!(has_topic(3));
+        context.fleet.links().repair(routes());
+        until("deleted", async || !has_topic(3)).await;
+    });
+}
+
+#[test]
+fn a_repeated_deletion_spares_a_new_topic_with_that_name() {
+    in_simulated_time(1, async {
+        let (context, _) = five_brokers().await;
+        let nodes = context.fleet.nodes();
+        nodes[4].pause(); // the deletion waits for it
+        let client = client_of(&context.fleet);
+        let recreate = async {
+            until("deleted", async || {
+                nodes[..4].iter().all(|it| it.broker().unwrap().image().topic("orders").is_none())
+            })
+            .await;
+            let new = NewTopic { name: "orders".to_owned(), ..NewTopic::default() };
+            client.another().create_topic(&new).await.unwrap();
+            nodes.iter().for_each(|node| node.cut_connections(1));
+        };
+        tokio::join!(biased; client.delete_topic("orders"), recreate).0.unwrap();
+        client.topic("orders").await.unwrap();
+    });
+}
+
+#[test]
+fn a_request_about_queues_fails_quickly_without_the_controller() {
+    in_simulated_time(1, async {
+        let client = client_of(&cluster_without_controller().await.fleet);
+        let request = ManagementRequest { method: "GET".into(), target: "queues".into(), body: bytes::Bytes::new() };
+        let response = timeout(BALANCING_TIME / 2, client.management(request)).await.unwrap().unwrap().unwrap();
+        assert_eq!(response.status, 503);
     });
 }
