@@ -58,7 +58,7 @@ pub use guarded::GuardedDisk;
 pub use mapped::Unreadable;
 pub use real::RealDisk;
 pub use send::send;
-pub use sim::{Operation, SimDisk};
+pub use sim::{Device, Operation, SimDisk};
 pub use small::{read_start, replace};
 pub use write_back::{pace_write_back, write_back_and_wait, write_back_steps};
 

@@ -15,6 +15,9 @@ pub struct Options {
     /// True to answer an append when it is synced (`durability=fsync`). False to answer it when it is written
     /// (`durability=relaxed`). Votes, memberships and the controller's entries are rare, and are synced in both modes.
     pub sync: bool,
+    /// With `durability=fsync`, another thread syncs under load if this is set. The writer then writes during a sync whenever
+    /// this many bytes are waiting.
+    pub write_ahead_bytes: Option<u64>,
     /// With `durability=relaxed`, the minimum time between two syncs that no request waits for, unless a purge has freed
     /// a file. Entries that are purged within this time are never written to the disk. But a vote may have to wait for the
     /// sync of all that was written in this time.
@@ -33,6 +36,7 @@ impl Default for Options {
             first_file_bytes: 256 << 10,
             spare_files: 4,
             sync: true,
+            write_ahead_bytes: None,
             sync_interval: Duration::ZERO,
             cache_bytes: 16 << 20,
             total_cache_bytes: usize::MAX,

@@ -61,6 +61,8 @@ struct QueueContent {
     /// True if a write is wanted, only to measure its time.
     probes: bool,
     latency: Latency,
+    /// See [`Queue::wake_from`].
+    wake_from_bytes: u64,
     /// Notified when the writer has stopped. Set if somebody has asked it to stop.
     shutdown: Option<oneshot::Sender<()>>,
     /// The error with which the writer must fail.
@@ -83,7 +85,7 @@ pub(crate) struct Queue {
     stopping: AtomicBool,
     /// True if a write or a sync has failed.
     failed: AtomicBool,
-    /// Payload bytes of entries that are not written yet.
+    /// Payload bytes of entries that are not answered yet.
     bytes: AtomicU64,
 }
 
@@ -118,9 +120,17 @@ impl Queue {
         waiting.latency.begin();
         let gatherer = self.gatherer.get().filter(|_| matches!(request.operation, Operation::Append(_)));
         waiting.requests.push_back(request);
+        let is_awaited = self.bytes() >= waiting.wake_from_bytes;
         drop(waiting);
-        gatherer.unwrap_or(&self.notify).notify_one();
+        if is_awaited {
+            gatherer.unwrap_or(&self.notify).notify_one();
+        }
         Ok(())
+    }
+
+    /// Lets requests wake the writer only once [`bytes`](Self::bytes) has reached this size. That ends when it takes them.
+    pub(crate) fn wake_from(&self, bytes: u64) {
+        self.waiting.lock().wake_from_bytes = bytes;
     }
 
     /// Returns a task that wakes the writer for appends, once the task's thread has nothing else to do.
@@ -173,10 +183,10 @@ impl Queue {
         self.waiting.lock().latency
     }
 
-    /// Notes the end of a write. `taken` are the requests that the writer has taken, but not written yet.
-    pub(crate) fn written(&self, bytes: u64, taken: &VecDeque<Request>) {
+    /// Notes the end of a write. With `has_taken`, the writer has taken further requests.
+    pub(crate) fn written(&self, bytes: u64, has_taken: bool) {
         let mut waiting = self.waiting.lock();
-        let has_more = taken.iter().chain(&waiting.requests).any(Request::needs_write);
+        let has_more = has_taken || waiting.requests.iter().any(Request::needs_write);
         waiting.latency.end(bytes, has_more);
     }
 
@@ -242,7 +252,7 @@ impl Queue {
         self.notify.notified().await;
     }
 
-    /// Returns the payload bytes of entries that are not written yet.
+    /// Returns the payload bytes of entries that are not answered yet.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
@@ -256,6 +266,7 @@ impl Queue {
 impl QueueContent {
     fn take(&mut self, requests: &mut VecDeque<Request>) -> WriterSignals {
         requests.append(&mut self.requests); // both keep their memory
+        self.wake_from_bytes = 0;
         WriterSignals {
             prepared: self.prepared.take(),
             synced: self.synced.take(),

@@ -1,15 +1,13 @@
 //! Tests of `durability=relaxed` with entries that are purged before they are synced.
 
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::history::{Contents, DIR, IDENTITY, and_wait, in_one_thread, new_disk, open, options};
+use crate::history::{Contents, and_wait, in_one_thread, new_disk, open, open_with_delay, options};
 use bytes::Bytes;
 use disk::SimDisk;
 use journal::{Done, Entry, EntryId, Journal, JournalError, Options};
-use model::{BoxFuture, Executor, Inline, RaftGroupId};
+use model::RaftGroupId;
 
 const VOTER: RaftGroupId = RaftGroupId(1);
 const BUSY: RaftGroupId = RaftGroupId(2);
@@ -70,29 +68,11 @@ fn recover(disk: &SimDisk) -> Option<u64> {
     })
 }
 
-/// Starts each background job after a delay, so that the writer goes on meanwhile.
-struct Delayed(Duration);
-
-impl Executor for Delayed {
-    fn worker(&self, name: &str, work: BoxFuture) {
-        Inline.worker(name, work);
-    }
-
-    fn blocking(&self, job: Box<dyn FnOnce() + Send>) {
-        let delay = tokio::time::sleep(self.0);
-        tokio::spawn(async move {
-            delay.await;
-            job();
-        });
-    }
-}
-
 /// Votes, and appends entries until the power is cut at this operation.
 fn burst_until(operation: u64, delay_ms: u64) -> SimDisk {
     let disk = new_disk(operation);
     in_one_thread(async {
-        let executor = Arc::new(Delayed(Duration::from_millis(delay_ms)));
-        let (journal, _) = Journal::open(Arc::new(disk.clone()), Path::new(DIR), IDENTITY, bursts(), executor).unwrap();
+        let (journal, _) = open_with_delay(&disk, bursts(), delay_ms).unwrap();
         vote(&journal).await.unwrap();
         disk.crash_at(operation);
         assert!(append(&journal, 4 * CYCLE).await.is_ok() || disk.crashed());

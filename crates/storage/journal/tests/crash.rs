@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
-use crate::history::{Histories, Rng, in_one_thread, new_disk, open, options};
+use crate::history::{Histories, Rng, in_one_thread, new_disk, open, open_with_delay, options};
 use disk::SimDisk;
 use journal::{JournalError, Options};
 
 /// Runs random requests until they end or the disk fails.
 fn life(disk: &SimDisk, histories: &mut Histories, seed: u64, sync: bool, steps: usize) {
     let sync_interval = Duration::from_millis(seed % 2 * 20);
+    let write_ahead_bytes = [None, Some(1), Some(5_000)][(seed % 3) as usize];
+    let is_delayed = sync && seed % 6 >= 3;
     in_one_thread(async {
-        let (journal, recovery) = match open(disk, Options { sync_interval, ..options(sync) }) {
+        let options = Options { sync_interval, write_ahead_bytes, ..options(sync) };
+        let opened = if is_delayed { open_with_delay(disk, options, 1) } else { open(disk, options) };
+        let (journal, recovery) = match opened {
             Ok(opened) => opened,
             Err(JournalError::Io { .. }) => return, // the planned fault has struck already
             Err(error) => panic!("{error}"),
@@ -32,7 +36,7 @@ fn check_after(disk: &SimDisk, histories: &mut Histories, sync: bool) {
 
 /// Runs one script again and again, and cuts it off at each of its disk operations.
 fn every_crash_point(sync: bool) {
-    for seed in 0..3 {
+    for seed in 0..if sync { 6 } else { 3 } {
         let mut nth = 0;
         loop {
             nth += 1;
@@ -46,7 +50,7 @@ fn every_crash_point(sync: bool) {
                 break;
             }
         }
-        assert!(nth > 60, "the script has only {nth} operations");
+        assert!(nth > if seed < 3 { 60 } else { 20 }, "the script has only {nth} operations");
     }
 }
 
@@ -62,7 +66,7 @@ fn in_relaxed_mode_a_power_cut_leaves_a_first_part_with_all_votes_and_membership
 
 #[test]
 fn acknowledged_requests_survive_many_restarts() {
-    for seed in 0..300 {
+    for seed in 0..600 {
         let sync = seed % 3 != 0;
         let mut rng = Rng(seed);
         let mut disk = new_disk(seed);

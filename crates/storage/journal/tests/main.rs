@@ -7,4 +7,5 @@ mod corruption;
 mod crash;
 mod golden;
 mod history;
+mod overlap;
 mod real_files;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use controller::Controller;
 use futures::future::join_all;
-use model::{BrokerId, Cadence, Clock, HostPort, Mutex, RaftGroupId, RwLock, TimerDelay};
+use model::{BrokerId, Cadence, Clock, HostPort, Mutex, RaftGroupId, TimerDelay};
 use peer::{BoxFuture, Identity, Message, Peers, Urgency};
 use raft::{MemberId, Status};
 use shard::Shard;
@@ -22,6 +22,7 @@ use crate::calls::member::Member;
 use crate::copies::progress::RunningCopies;
 use crate::copies::throttle::Throttle;
 use crate::directory::followed::FollowedLeaders;
+use crate::host::read_mostly::ReadMostly;
 use crate::joining::broker_addresses;
 use crate::leadership::conditions::{Condition, Conditions};
 use crate::leadership::leaders::Leaders;
@@ -63,7 +64,7 @@ pub struct Links {
     pub(crate) lateness: Arc<TimerDelay>,
     /// `replica.lag.time.max.ms`
     lag_ms: AtomicU64,
-    groups: RwLock<BTreeMap<RaftGroupId, LocalMember>>,
+    groups: ReadMostly<RaftGroupId, LocalMember>,
     pub(super) controller: OnceLock<Controller>,
     peers: OnceLock<Peers>,
     /// The shard replicas that are running on this broker.
@@ -96,6 +97,7 @@ pub struct Links {
 }
 
 /// This broker's member of a group, with a watch on its status.
+#[derive(Clone)]
 struct LocalMember {
     member: Arc<dyn Member>,
     status: watch::Receiver<Status>,
@@ -111,7 +113,7 @@ impl Links {
             cadence: Cadence::by(clock),
             lateness: Arc::default(),
             lag_ms: AtomicU64::new(DEFAULT_LAG_MS),
-            groups: RwLock::default(),
+            groups: ReadMostly::default(),
             controller: OnceLock::new(),
             peers: OnceLock::new(),
             shards: Shards::default(),
@@ -174,7 +176,7 @@ impl Links {
     pub(crate) fn register_member(self: &Arc<Self>, group: RaftGroupId, member: Arc<dyn Member>) {
         let status = member.status();
         model::spawn(announce(Arc::downgrade(self), status.clone()));
-        self.groups.write().insert(group, LocalMember { member, status });
+        self.groups.change(|groups| groups.insert(group, LocalMember { member, status }));
         self.restored.remove(group);
     }
 
@@ -191,7 +193,7 @@ impl Links {
 
     /// Removes this broker's member of a group.
     pub(crate) fn unregister_member(&self, group: RaftGroupId) {
-        self.groups.write().remove(&group);
+        self.groups.change(|groups| groups.remove(&group));
     }
 
     /// Returns a report on each of these groups that this broker leads.
@@ -202,13 +204,13 @@ impl Links {
     /// Tells all local groups that a broker's process is dead. The groups that it led hold elections immediately. Never
     /// call this for a process that is merely unreachable.
     pub(crate) fn process_died(&self, broker: BrokerId, incarnation: u64) {
-        let groups = self.groups.read();
+        let groups = self.groups.load();
         groups.values().for_each(|here| drop(model::spawn(here.member.leader_died(broker, incarnation))));
     }
 
     /// Returns the groups that this broker leads, with their terms. The leader lease may have expired already.
     pub(crate) fn led(&self) -> Vec<(RaftGroupId, u64, Arc<dyn Member>)> {
-        let groups = self.groups.read();
+        let groups = self.groups.load();
         let led = groups.iter().filter_map(|(group, here)| {
             let status = *here.status.borrow();
             let leads = status.ready && status.leader == Some(self.me);
@@ -252,7 +254,7 @@ impl Links {
     }
 
     pub(crate) fn member(&self, group: RaftGroupId) -> Option<Arc<dyn Member>> {
-        self.groups.read().get(&group).map(|here| here.member.clone())
+        self.groups.load().get(&group).map(|here| here.member.clone())
     }
 
     /// Returns a `node.id` that no broker has had.

@@ -4,6 +4,11 @@ use std::time::Duration;
 
 use config::{BrokerConfig, Durability, Origin};
 
+use crate::host::cores::{FEW_CORES, cores};
+
+/// The part of a journal file that is worth a write during a sync: 256 KiB by default.
+const WRITES_AHEAD_PER_FILE: u64 = 256;
+
 /// By default, the reserve is at most the size of the file system divided by this number.
 const RESERVE_SHARE: u64 = 8;
 
@@ -98,6 +103,7 @@ pub(crate) fn journal_options(config: &BrokerConfig, sizes: Sizes) -> journal::O
         file_bytes: sizes.journal_file_bytes,
         cache_bytes: usize::try_from(config.journal_cache_bytes()).unwrap_or(usize::MAX),
         sync: config.durability() == Durability::Fsync,
+        write_ahead_bytes: (cores(config) > FEW_CORES).then_some(sizes.journal_file_bytes / WRITES_AHEAD_PER_FILE),
         ..defaults
     }
 }

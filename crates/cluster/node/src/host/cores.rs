@@ -4,6 +4,10 @@ use std::thread::available_parallelism;
 
 use config::BrokerConfig;
 
+/// The maximum number of cores on which all groups share one thread, and the journal's writer also syncs. With more cores,
+/// working in parallel gains more than the thread wake-ups cost.
+pub(crate) const FEW_CORES: usize = 3;
+
 /// The number of cores up to which each has a shard. More shards make smaller entries, and each has its own heartbeats.
 const SHARD_FOR_EACH_CORE: usize = 4;
 

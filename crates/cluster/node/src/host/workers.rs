@@ -15,13 +15,9 @@ use model::{BoxFuture, Executor};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::cores::cores;
+use super::cores::{FEW_CORES, cores};
 use super::env::Env;
 use super::memory::Memory;
-
-/// The maximum number of cores on which all groups share one thread. With more cores, running the groups in parallel
-/// gains more than the thread wake-ups cost.
-const FEW_CORES: usize = 3;
 
 /// The executor of a broker's groups and of its journal.
 pub struct Workers {

@@ -17,9 +17,12 @@ use tokio::time::Instant;
 
 use crate::read::part::{PartitionRead, Read};
 
-/// The maximum number of remembered responses, which take about 10 MB. At this limit all are forgotten, and a consumer
-/// that is stuck needs one more attempt.
-const MAX_RESPONSES: usize = 100_000;
+/// The number of locks over which the partitions are spread.
+const STRIPES: usize = 16;
+
+/// The maximum number of remembered responses behind one lock, which take about 1 MB. At this limit they are forgotten, and a
+/// consumer that is stuck needs one more attempt.
+const MAX_RESPONSES: usize = 10_000;
 
 /// The number of connections whose responses a fetch is compared with: the newest ones that have read the partition.
 const MAX_COMPARED: usize = 64;
@@ -30,7 +33,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(1);
 
 /// The last response from a segment, for each partition and connection.
 #[derive(Default)]
-pub(crate) struct Refetches(Mutex<BTreeMap<(PartitionId, u64), Response>>);
+pub(crate) struct Refetches([Mutex<BTreeMap<(PartitionId, u64), Response>>; STRIPES]);
 
 /// The id of a connection, and the signal that its client has closed it.
 type Connection<'a> = (u64, &'a Arc<Stop>);
@@ -76,7 +79,8 @@ impl Refetches {
     fn note(&self, partition: PartitionId, offsets: Range<i64>, (connection, disconnected): Connection<'_>) -> bool {
         let now = Instant::now();
         let is_old = |response: &Response| now - response.sent_at >= STUCK_AFTER;
-        let mut responses = self.0.lock();
+        let stripe = (partition.topic.0.as_u128() as usize).wrapping_add(partition.index as usize) % STRIPES;
+        let mut responses = self.0[stripe].lock();
         let own = responses.get(&(partition, connection));
         let is_first = own.is_none();
         let repeated = own.filter(|own| own.offsets.start == offsets.start);

@@ -53,11 +53,17 @@ impl File for SimFile {
         for part in parts {
             bytes.extend_from_slice(part);
         }
+        disk.timed(|device| device.write(*inode, bytes.len() as u64));
         disk.state().write(*inode, path, &bytes, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let Handle { disk, inode, path } = &*self.handle;
+        disk.timed(|device| {
+            device.start_write_back(*inode, u64::MAX);
+            device.wait_for_write_back(*inode);
+            device.flush();
+        });
         let mut state = disk.state();
         state.queued_bytes = 0;
         state.sync(*inode, path)
@@ -81,12 +87,14 @@ impl File for SimFile {
     }
 
     fn start_write_back(&self, _offset: u64, len: u64) {
+        self.handle.disk.timed(|device| device.start_write_back(self.handle.inode, len));
         let mut state = self.handle.disk.state();
         state.queued_bytes += len;
         state.max_queued_bytes = state.max_queued_bytes.max(state.queued_bytes);
     }
 
     fn wait_for_write_back(&self, _offset: u64, len: u64) -> io::Result<()> {
+        self.handle.disk.timed(|device| device.wait_for_write_back(self.handle.inode));
         let mut state = self.handle.disk.state();
         state.queued_bytes = state.queued_bytes.saturating_sub(len);
         Ok(())

@@ -19,7 +19,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use state::{Operation, SimDisk};
+pub use state::{Device, Operation, SimDisk};
 
 use crate::{Disk, Entry, File, Open, check_same_parent};
 use file::{SimFile, SimLock};
@@ -174,6 +174,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        self.timed(|device| device.flush());
         self.state().sync_dir(dir)
     }
 

@@ -37,6 +37,18 @@ pub struct Operation {
     pub range: (u64, u64),
 }
 
+/// The timing of a simulated disk, for benchmarks with real threads. Each call blocks for as long as the operation takes.
+pub trait Device: Send + Sync {
+    /// Copies bytes of a file into the page cache.
+    fn write(&self, file: u64, bytes: u64);
+    /// Starts to write up to this many of a file's bytes from the page cache to the device.
+    fn start_write_back(&self, file: u64, max_bytes: u64);
+    /// Waits for the write-back of a file that has been started.
+    fn wait_for_write_back(&self, file: u64);
+    /// Flushes the device's cache.
+    fn flush(&self);
+}
+
 /// A file: its contents, open handle count and link count.
 #[derive(Clone, Default)]
 pub(super) struct Inode {
@@ -57,11 +69,22 @@ pub(super) struct Inode {
 #[derive(Clone)]
 pub struct SimDisk {
     state: Arc<Mutex<DiskState>>,
+    device: Option<Arc<dyn Device>>,
 }
 
 impl SimDisk {
     pub(super) fn of(state: DiskState) -> Self {
-        SimDisk { state: Arc::new(Mutex::new(state)) }
+        SimDisk { state: Arc::new(Mutex::new(state)), device: None }
+    }
+
+    /// Returns a handle whose writes and syncs take as long as on this device.
+    pub fn on(self, device: Arc<dyn Device>) -> Self {
+        SimDisk { device: Some(device), ..self }
+    }
+
+    /// Passes a call to the device, if there is one. Never call this with the state locked.
+    pub(super) fn timed(&self, call: impl Fn(&dyn Device)) {
+        self.device.as_deref().into_iter().for_each(call);
     }
 
     /// Locks the state, even if a test's thread panicked while it held the lock.

@@ -1,4 +1,5 @@
-//! The syncs of `durability=relaxed`. Another thread runs them, because the writer's thread may also serve clients.
+//! The syncs that another thread runs: those that [overlap](super::overlap) with writes, and those of `durability=relaxed`,
+//! where the writer's thread may also serve clients.
 //!
 //! A file whose entries are all purged is *dead*, and needs no sync. If it is overwritten soon enough, its bytes never
 //! reach the disk. But after a power cut it may have holes, and recovery would stop at the first one. So a sync that skips
@@ -66,9 +67,10 @@ impl SyncJob {
 }
 
 impl Writer {
-    /// Returns the time at which the next sync is due, or `None` if a sync is running or few bytes are unsynced.
+    /// Returns the time at which the next sync of `durability=relaxed` is due, or `None` if a sync is running or few bytes are unsynced.
     pub(super) fn sync_due_at(&self) -> Option<Instant> {
-        let is_wanted = !self.is_syncing && self.previous.0 - self.synced.0 >= UNSYNCED_BYTES;
+        let is_large = self.previous.0 - self.synced.0 >= UNSYNCED_BYTES;
+        let is_wanted = !self.shared.options.sync && !self.is_syncing && is_large;
         is_wanted.then(|| self.last_sync + self.shared.options.sync_interval)
     }
 
@@ -78,6 +80,7 @@ impl Writer {
             return;
         }
         (self.is_syncing, self.last_sync) = (true, Instant::now());
+        self.overlap.syncing = std::mem::take(&mut self.overlap.ahead);
         let (job, shared) = (self.space.plan_sync(self.synced, self.previous), self.shared.clone());
         self.shared.executor.blocking(Box::new(move || {
             let begun = Instant::now();
@@ -87,9 +90,13 @@ impl Writer {
         }));
     }
 
-    /// Advances the synced position, and releases the dead files.
+    /// Advances the synced position, answers the requests that have waited for it, and releases the dead files.
     pub(super) fn finish_sync(&mut self, Synced { end, needed_from, gap }: Synced) {
         (self.is_syncing, self.synced) = (false, end);
+        let synced = std::mem::take(&mut self.overlap.syncing);
+        if !synced.is_empty() {
+            self.publish(synced, end);
+        }
         if let Some(needed_from) = needed_from {
             self.space.release(needed_from, gap);
         }

@@ -23,7 +23,7 @@ const MAX_PAYLOADS: usize = 1021;
 const MAX_RECORDS: usize = 2048;
 
 /// The maximum size of a write with more than one entry. Later requests must wait while these bytes go to the disk.
-const MAX_WRITE_BYTES: u64 = 4 << 20;
+pub(super) const MAX_WRITE_BYTES: u64 = 4 << 20;
 
 /// A batch of requests for one write.
 #[derive(Default)]

@@ -7,6 +7,7 @@
 mod background_sync;
 mod batch;
 pub(crate) mod latency;
+mod overlap;
 mod placement;
 mod space;
 
@@ -29,6 +30,7 @@ use crate::shared::SharedJournal;
 use crate::stats::count;
 pub(crate) use background_sync::Synced;
 use batch::Batch;
+use overlap::{Overlap, Written, entry_bytes};
 use placement::Placement;
 use space::{RETRY_DELAY, Space, is_full};
 
@@ -43,6 +45,7 @@ pub(crate) struct Writer {
     unwritten: Option<(Batch, Instant)>,
     space: Space,
     placement: Placement,
+    overlap: Overlap,
     /// The end of the last write.
     previous: Position,
     /// The position up to which the journal is synced.
@@ -73,7 +76,7 @@ enum Progress {
     Wrote,
     /// There is nothing to write.
     Idle,
-    /// There are requests, but no room for them.
+    /// There are requests, but they wait for room or for a sync.
     Stalled,
     Failed,
 }
@@ -84,6 +87,7 @@ impl Writer {
             waiting: VecDeque::new(),
             unwritten: None,
             placement: Placement::default(),
+            overlap: Overlap::default(),
             previous: tail.end,
             synced: tail.end,
             is_syncing: false,
@@ -132,11 +136,16 @@ impl Writer {
                 self.start_sync();
             }
             self.space.prepare_next();
-            match self.write_next().await {
+            let progress = self.write_next().await;
+            if self.is_between_syncs() {
+                self.start_sync();
+            }
+            match progress {
                 Progress::Wrote if is_with_callers && self.waiting.is_empty() => {}
                 // Let other tasks of this thread run, so that they queue more requests to merge.
                 Progress::Wrote => tokio::task::yield_now().await,
                 Progress::Failed => break,
+                Progress::Idle | Progress::Stalled if !self.overlap.is_empty() => self.wait().await,
                 // The next file will have room, so even a shutdown waits for it.
                 Progress::Stalled if self.space.is_preparing() => self.wait().await,
                 Progress::Idle | Progress::Stalled if self.shutdown.is_some() => {
@@ -174,6 +183,7 @@ impl Writer {
     /// Waits until there is something new in the queue, or until it is time to sync or to try a full disk again.
     async fn wait(&mut self) {
         let timers = [self.unwritten.as_ref().map(|(_, at)| *at), self.space.retry_at(), self.sync_due_at()];
+        self.shared.queue.wake_from(self.min_queued_bytes());
         let changed = self.shared.queue.changed();
         match timers.into_iter().flatten().min() {
             None => changed.await,
@@ -197,6 +207,9 @@ impl Writer {
             }
             return self.write(batch).await;
         }
+        if self.must_wait_for_sync() {
+            return Progress::Stalled;
+        }
         if self.is_roll_requested && self.space.renew_next() {
             self.is_roll_requested = false;
             self.space.switch();
@@ -204,7 +217,7 @@ impl Writer {
         }
         let is_probe_requested = std::mem::take(&mut self.is_probe_requested);
         if !self.waiting.iter().any(Request::needs_write) {
-            return if is_probe_requested { self.probe().await } else { Progress::Idle };
+            return if is_probe_requested || self.is_between_syncs() { self.probe().await } else { Progress::Idle };
         }
         let mut batch = self.new_batch();
         let first = self.waiting.front().map_or(0, |request| batch.bytes_with(request));
@@ -227,7 +240,7 @@ impl Writer {
     async fn probe(&mut self) -> Progress {
         let batch = self.new_batch();
         if batch.padded_bytes() > self.space.room(0) {
-            self.shared.queue.written(0, &self.waiting);
+            self.shared.queue.written(0, self.has_unanswered());
             return Progress::Idle;
         }
         self.write(batch).await
@@ -258,6 +271,10 @@ impl Writer {
         self.wrote = true;
         self.restored.clear();
         self.previous = self.space.advance(position, batch.padded_bytes());
+        if self.should_overlap(&batch) {
+            self.overlap.ahead.push((batch, position));
+            return Progress::Wrote;
+        }
         let synced = match (self.shared.options.sync, batch.must_sync) {
             (true, _) => self.sync(&batch),
             (false, true) => self.wait_until_synced().await,
@@ -266,8 +283,7 @@ impl Writer {
         if let Err(error) = synced {
             return self.fail(batch, &error);
         }
-        self.publish(&batch, position);
-        batch.finish(|| Ok(()));
+        self.publish([(batch, position)], self.previous);
         self.release_files();
         Progress::Wrote
     }
@@ -310,30 +326,39 @@ impl Writer {
         Ok(())
     }
 
-    /// Applies the changes of a written batch to the state of its groups.
-    fn publish(&self, batch: &Batch, position: Position) {
+    /// Applies the changes of written batches to the state of their groups, and answers their requests. They end at `end`.
+    fn publish(&self, writes: impl AsRef<[Written]> + IntoIterator<Item = Written>, end: Position) {
         let shared = &self.shared;
-        shared.counters.end.store(self.previous.0, Ordering::Release);
-        for (group, change, step) in &batch.changes {
-            group.apply_written(change, position, *step, shared.cache_bytes());
+        shared.counters.end.store(end.0, Ordering::Release);
+        for (batch, position) in writes.as_ref() {
+            for (group, change, step) in &batch.changes {
+                group.apply_written(change, *position, *step, shared.cache_bytes());
+            }
+            shared.counters.count_write(batch.padded_bytes());
+            count(&shared.counters.requests, batch.dones.len() as u64);
         }
-        shared.queue.subtract_bytes(batch.entry_bytes);
-        shared.queue.written(batch.entry_bytes, &self.waiting);
+        let bytes = entry_bytes(writes.as_ref());
+        shared.queue.subtract_bytes(bytes);
+        shared.queue.written(bytes, self.has_unanswered());
         // A successful write clears `out_of_space`, unless the next file is still not ready.
         shared.counters.out_of_space.fetch_and(!self.space.next_is_ready(), Ordering::Relaxed);
-        shared.counters.count_write(batch.padded_bytes());
-        count(&shared.counters.requests, batch.dones.len() as u64);
+        writes.into_iter().for_each(|(batch, _)| batch.finish(|| Ok(())));
+    }
+
+    /// Returns true if requests that were taken from the queue still wait for the disk.
+    fn has_unanswered(&self) -> bool {
+        !self.overlap.is_empty() || self.unwritten.is_some() || self.waiting.iter().any(Request::needs_write)
     }
 
     /// Releases the files without needed entries, so that they are recycled. If the purges that freed them are not synced
-    /// yet, starts a sync, which releases them when it ends.
+    /// yet, the next sync releases them when it ends.
     fn release_files(&mut self) {
         match self.space.count_live().filter(|_| self.restored.is_empty()) {
             Some(needed_from) if self.synced == self.previous && !self.is_syncing => {
                 self.space.release(needed_from, None);
             }
-            Some(_) => self.start_sync(),
-            None => {}
+            Some(_) if !self.shared.options.sync => self.start_sync(),
+            Some(_) | None => {}
         }
     }
 
@@ -390,7 +415,9 @@ impl Writer {
     fn reject(&mut self, reason: &str) {
         let taken = self.shared.queue.close(reason.to_owned(), &mut self.waiting);
         self.shutdown = self.shutdown.take().or(taken.shutdown);
-        if let Some((batch, _)) = self.unwritten.take() {
+        let Overlap { syncing, ahead } = std::mem::take(&mut self.overlap);
+        let written = syncing.into_iter().chain(ahead).map(|(batch, _)| batch);
+        for batch in written.chain(self.unwritten.take().map(|(batch, _)| batch)) {
             batch.finish(|| Err(io::Error::other(reason.to_owned())));
         }
         for done in self.waiting.drain(..).filter_map(|request| request.done) {

@@ -9,11 +9,12 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use disk::{Disk, SimDisk};
 use journal::{Done, Entry, EntryId, GroupLog, Journal, JournalError, Options, Recovery};
-use model::{Inline, RaftGroupId};
+use model::{BoxFuture, Executor, Inline, RaftGroupId};
 
 pub(crate) const DIR: &str = "data/journal";
 pub(crate) const IDENTITY: [u8; 16] = *b"0123456789abcdef";
@@ -33,6 +34,29 @@ pub(crate) fn options(sync: bool) -> Options {
 
 pub(crate) fn open(disk: &SimDisk, options: Options) -> Result<(Journal, Recovery), JournalError> {
     Journal::open(Arc::new(disk.clone()), Path::new(DIR), IDENTITY, options, Arc::new(Inline))
+}
+
+/// Like [`open`], with background jobs that take this long.
+pub(crate) fn open_with_delay(disk: &SimDisk, options: Options, ms: u64) -> Result<(Journal, Recovery), JournalError> {
+    let executor = Arc::new(Delayed(Duration::from_millis(ms)));
+    Journal::open(Arc::new(disk.clone()), Path::new(DIR), IDENTITY, options, executor)
+}
+
+/// Starts each background job after a delay, so that the writer goes on meanwhile.
+struct Delayed(Duration);
+
+impl Executor for Delayed {
+    fn worker(&self, name: &str, work: BoxFuture) {
+        Inline.worker(name, work);
+    }
+
+    fn blocking(&self, job: Box<dyn FnOnce() + Send>) {
+        let delay = tokio::time::sleep(self.0);
+        tokio::spawn(async move {
+            delay.await;
+            job();
+        });
+    }
 }
 
 /// Creates an empty disk with the data directory.
@@ -221,7 +245,7 @@ impl Histories {
             }
             if rng.below(10) == 0 {
                 // Long enough to write all requests and to make the next file.
-                tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+                tokio::time::sleep(Duration::from_millis(1)).await;
             }
         }
     }
