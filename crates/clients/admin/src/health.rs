@@ -97,11 +97,17 @@ impl ClusterState {
     /// partitions still names the last leader for a few seconds.
     fn offline_replica_sets(&self) -> BTreeSet<BTreeSet<BrokerId>> {
         let sets = |is_offline: bool| -> BTreeSet<BTreeSet<BrokerId>> {
-            let shards =
-                self.shards.iter().filter(|it| (it.leader.is_none() && it.lost_partitions.is_none()) == is_offline);
+            let shards = self.shards.iter().filter(|it| self.is_leaderless(it) == is_offline);
             shards.map(|shard| shard.members().map(|member| member.id).collect()).collect()
         };
         &sets(true) - &sets(false)
+    }
+
+    /// Returns true if a shard that is not lost has no leader. The only broker of a cluster still serves reads after its disk has
+    /// failed, so only its metadata counts.
+    fn is_leaderless(&self, shard: &Quorum) -> bool {
+        let is_alone = self.cluster.brokers.len() + self.cluster.away.len() == 1;
+        shard.leader.is_none() && shard.lost_partitions.is_none() && !is_alone
     }
 
     /// Returns all brokers sorted by id, each with a flag that is true if the broker is online.
@@ -240,7 +246,7 @@ impl ClusterState {
         let is_away = |id: BrokerId| self.cluster.away.iter().any(|broker| broker.id == id);
         let has_majority =
             |it: &&Quorum| 2 * it.members().filter(|it| is_away(it.id)).count() < it.members().count().max(1);
-        let leaderless = self.shards.iter().filter(|it| it.leader.is_none() && it.lost_partitions.is_none());
+        let leaderless = self.shards.iter().filter(|it| self.is_leaderless(it));
         let ids: Vec<String> = leaderless.filter(has_majority).map(|shard| shard.group.to_string()).collect();
         let is_reported = self.under_replicated().any(|partition| partition.leader.is_none());
         (!ids.is_empty() && !is_reported).then(|| Problem {

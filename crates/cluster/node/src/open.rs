@@ -103,7 +103,7 @@ impl Node {
         let (meta, links) = enter(&config, &env, &workers, meta, port, other_brokers, bucket_record.is_drill).await?;
         let journal_folder = directory::journal_dir::folder(&config);
         let sizes = Sizes::new(&config, total_bytes(&env, &dir)?.min(total_bytes(&env, &journal_folder)?));
-        let memory = Memory::new(&config, env.memory_limit);
+        let memory = Memory::new(&config, &env);
         memory.log(&config);
         links.set_lag_ms(config.replica_lag_time_max_ms());
         links.set_has_readable_followers(config.reads_from_followers());
@@ -127,7 +127,7 @@ impl Node {
         let settings = Arc::new(LiveConfig::new(config.clone()));
         settings.apply(&controller.image(), BrokerId(meta.node_id));
         links.set_copy_rate(settings.load().catch_up_max_bytes_per_second());
-        let descriptors = Descriptors::within(env.descriptors);
+        let descriptors = Descriptors::within(env.descriptors, memory.threads);
         let files = FileCache::with_buffer_memory(env.disk.clone(), descriptors.segments, memory.write_buffer_bytes);
         if let Some(bucket) = &bucket {
             files.set_bucket(bucket.clone(), memory.bucket_cache_bytes);

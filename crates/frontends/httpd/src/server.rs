@@ -6,7 +6,7 @@ use access::{Acceptor, Https};
 use axum::Router;
 use broker_core::Broker;
 use config::{BrokerConfig, HostPort, Origin};
-use node::{Descriptors, Env, StartError, bind_sockets};
+use node::{Descriptors, Env, Memory, StartError, bind_sockets};
 
 use crate::connections::Connections;
 use crate::routes::Site;
@@ -59,7 +59,7 @@ impl HttpPort {
         let address = HostPort { host: host.to_owned(), port };
         let bound = sockets.iter().filter_map(|socket| socket.local_addr().ok());
         let is_public = bound.into_iter().any(|address| !address.ip().is_loopback());
-        let limit = Descriptors::within(env.descriptors).connections / 2;
+        let limit = Descriptors::within(env.descriptors, Memory::new(config, env).threads).connections / 2;
         let connections = Connections::new(limit.clamp(MIN_CONNECTIONS, MAX_CONNECTIONS));
         for socket in sockets {
             model::spawn(accept(Acceptor::new(socket), https.clone(), site.clone(), connections.clone()));

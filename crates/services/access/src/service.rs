@@ -51,7 +51,7 @@ impl AccessControl {
     /// Creates the service, with the quotas in the node's cluster image.
     pub fn new(node: Arc<Node>, listeners: Vec<Arc<Listener>>) -> Arc<Self> {
         let config = node.config();
-        let descriptors = Descriptors::within(node.env.descriptors);
+        let descriptors = Descriptors::within(node.env.descriptors, node.memory.threads);
         descriptors.warn_if_few_connections(node.env.descriptors);
         let with_listener = |protocol: QueueProtocol| {
             let like = &protocol.configured(&config)?.like;

@@ -146,6 +146,10 @@ impl Health {
             let what = "the disk has failed and accepts no writes";
             return Some(Problem::down(what, "repair it and restart the broker"));
         }
+        if let Some(error) = self.journal.file_error() {
+            let what = format!("the journal can't make its next file, so produce requests are rejected: {error}");
+            return Some(Problem::limited(what, "fix the cause; the broker retries automatically"));
+        }
         if self.disk_space.is_full() {
             let what = "the disk is full; produce requests are rejected until there is free space";
             return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));

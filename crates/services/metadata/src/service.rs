@@ -29,26 +29,23 @@ impl MetadataService {
 
     /// Makes a change, and waits for the other brokers, because the client's next request may go to any of them.
     pub(crate) async fn change_everywhere<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
-        self.change_and_spread(change, self.spread_image()).await
-    }
-
-    /// Makes a change that may take a permission or a topic away. It also waits for a frozen broker, until that one is sure to notice
-    /// its pause.
-    pub(crate) async fn withdraw_everywhere<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
-        self.change_and_spread(change, self.spread_to_present()).await
-    }
-
-    async fn change_and_spread<T>(
-        &self,
-        change: impl Future<Output = T>,
-        spread: impl Future<Output = ()>,
-    ) -> Confirmed<T> {
         let both = async {
             let before = self.image().version();
             let result = change.await;
             if self.image().version() != before {
-                spread.await;
+                self.spread_image().await;
             }
+            result
+        };
+        self.backups.confirmed(both).await
+    }
+
+    /// Makes a change that may take a permission or a topic away. It also waits for a frozen broker, until that one is sure to
+    /// notice its pause. It waits even if nothing changes, since the client may repeat a request that has not ended.
+    pub(crate) async fn withdraw_everywhere<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
+        let both = async {
+            let result = change.await;
+            self.spread_to_present().await;
             result
         };
         self.backups.confirmed(both).await

@@ -159,6 +159,12 @@ impl Journal {
         self.handle.shared.counters.out_of_space.load(Ordering::Relaxed)
     }
 
+    /// Returns the reason why the next file can't be made, unless that is a full disk. The journal is then
+    /// [out of space](Self::out_of_space) too.
+    pub fn file_error(&self) -> Option<String> {
+        self.handle.shared.counters.file_error.lock().clone()
+    }
+
     /// Returns the time that writes take.
     pub fn latency(&self) -> Latency {
         self.handle.shared.queue.latency()

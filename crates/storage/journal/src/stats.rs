@@ -55,6 +55,8 @@ pub(crate) struct Counters {
     /// The generation of the current file.
     pub(crate) generation: AtomicU64,
     pub(crate) out_of_space: AtomicBool,
+    /// See [`Journal::file_error`](crate::Journal::file_error).
+    pub(crate) file_error: model::Mutex<Option<String>>,
     /// The [position](crate::format::Position) after the last write that was answered.
     pub(crate) end: AtomicU64,
     /// Files of this generation or later are held for a backup, and are not recycled ([`LiveFiles`](crate::LiveFiles)).

@@ -293,6 +293,19 @@ fn on_a_full_disk_appends_wait_and_a_purge_lets_them_continue() {
 }
 
 #[test]
+fn a_next_file_that_cannot_be_opened_is_reported_with_its_error_until_it_can() {
+    in_one_thread(async {
+        let disk = new_disk(1);
+        let (journal, _) = open(&disk, options(true)).unwrap();
+        disk.fail_opens("journal", 1);
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        assert!(journal.out_of_space() && journal.file_error().is_some());
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert!(!journal.out_of_space() && journal.file_error().is_none());
+    });
+}
+
+#[test]
 fn on_a_full_disk_appends_resume_when_there_is_space_again() {
     in_one_thread(async {
         let disk = new_disk(1);

@@ -91,7 +91,7 @@ impl Serve {
         broker::raise_descriptor_limit();
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-            runtime.worker_threads(broker::Memory::new(&config, Env::real().memory_limit).threads);
+            runtime.worker_threads(broker::Memory::new(&config, &Env::real()).threads);
         }
         let runtime = runtime.enable_all().build()?;
         let done = runtime.block_on(self.serve(config, container, setup, parent, levels));

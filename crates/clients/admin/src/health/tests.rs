@@ -91,6 +91,14 @@ fn an_offline_broker_with_the_only_replica_is_named_and_no_empty_directory_is_ad
 }
 
 #[test]
+fn the_partitions_that_the_only_broker_still_serves_are_not_called_unreadable() {
+    let mut state = healthy();
+    state.cluster.brokers.truncate(1);
+    state.shards[0].leader = None;
+    assert!(!whats(&state).iter().any(|what| what.contains("or read")), "{:?}", whats(&state));
+}
+
+#[test]
 fn a_leaderless_shard_is_reported_once_though_clients_know_of_an_old_leader() {
     let mut state = healthy();
     state.shards[0].leader = None;

@@ -10,7 +10,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// moment.
 const RESERVED_DESCRIPTORS: usize = 200;
 
-/// A high limit is divided by this number for a larger reserve, since each core adds threads and connections with brokers.
+/// The reserve for each core that the broker uses. Its threads take four descriptors each, and it adds connections with brokers.
+const RESERVED_PER_CORE: usize = 32;
+
+/// A high limit is divided by this number for a larger reserve, since a large cluster has many connections.
 const RESERVED_SHARE: usize = 100;
 
 /// The maximum number of segments that are open at a time. Each may be mapped twice, and the kernel allows 65,530 maps.
@@ -36,6 +39,11 @@ pub(crate) fn limit() -> usize {
     getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
 }
 
+/// Returns the number of cores whose reserve takes at most half of a limit.
+pub(super) fn max_cores(limit: usize) -> usize {
+    (limit / 2 / RESERVED_PER_CORE).max(2)
+}
+
 /// The division of the file descriptor limit between segments and connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Descriptors {
@@ -46,10 +54,11 @@ pub struct Descriptors {
 }
 
 impl Descriptors {
-    /// Divides the limit. Segments get half of the descriptors that are not reserved, up to [`MAX_SEGMENTS`] segments.
+    /// Divides the limit of a broker that uses these cores. Segments get half of the descriptors that are not reserved, up to [`MAX_SEGMENTS`] segments.
     /// Connections get the rest.
-    pub fn within(limit: usize) -> Self {
-        let remaining = limit.saturating_sub(RESERVED_DESCRIPTORS.max(limit / RESERVED_SHARE));
+    pub fn within(limit: usize, cores: usize) -> Self {
+        let reserved = RESERVED_DESCRIPTORS.max(limit / RESERVED_SHARE).max(cores * RESERVED_PER_CORE);
+        let remaining = limit.saturating_sub(reserved);
         let half = remaining / 2;
         let segments = (half - index_descriptors(half)).clamp(1, MAX_SEGMENTS);
         Descriptors { segments, connections: remaining.saturating_sub(segments + index_descriptors(segments)) }
@@ -84,12 +93,18 @@ mod tests {
     #[test]
     fn files_and_clients_share_what_there_is() {
         let shares = |limit| {
-            let Descriptors { segments, connections } = Descriptors::within(limit);
+            let Descriptors { segments, connections } = Descriptors::within(limit, 2);
             (segments, connections)
         };
         assert_eq!(shares(1024), (361, 418));
         assert_eq!(shares(20_000), (9644, 9900));
         assert_eq!(shares(1 << 20), (16_384, 1_021_451));
         assert_eq!(shares(100), (1, 0));
+    }
+
+    #[test]
+    fn many_cores_take_up_to_half_of_a_low_limit() {
+        let Descriptors { segments, connections } = Descriptors::within(1024, max_cores(1024));
+        assert_eq!((max_cores(1024), segments + index_descriptors(segments) + connections), (16, 512));
     }
 }

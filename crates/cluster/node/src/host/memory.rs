@@ -7,6 +7,8 @@
 use config::{BrokerConfig, Origin};
 
 use super::cores::{cores, stage_threads};
+use super::descriptors::max_cores;
+use super::env::Env;
 
 const MIB: u64 = 1 << 20;
 
@@ -59,9 +61,9 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Returns the budgets on this machine. `cgroup_limit` is [`Env::memory_limit`](crate::Env::memory_limit).
-    pub fn new(config: &BrokerConfig, cgroup_limit: Option<u64>) -> Self {
-        Memory::with_cores(config, cgroup_limit, cores(config))
+    /// Returns the budgets on this machine.
+    pub fn new(config: &BrokerConfig, env: &Env) -> Self {
+        Memory::with_cores(config, env.memory_limit, cores(config).min(max_cores(env.descriptors)))
     }
 
     fn with_cores(config: &BrokerConfig, cgroup_limit: Option<u64>, cores: usize) -> Self {

@@ -61,7 +61,7 @@ impl Workers {
     pub async fn in_cluster(env: &Env, config: &BrokerConfig) -> Arc<Self> {
         let threads = env.executor.clone();
         let mut replication = Vec::new();
-        for number in 0..Memory::new(config, env.memory_limit).stage_threads {
+        for number in 0..Memory::new(config, env).stage_threads {
             replication.push(SharedThread::start(&*threads, &format!("replication-{number}")).await);
         }
         Arc::new(Workers { threads, shared: None, replication })

@@ -212,6 +212,8 @@ impl Space {
 
     /// Stores the next file. After an error it is tried again later.
     pub(super) fn set_next(&mut self, made: io::Result<OpenFile>) {
+        *self.shared.counters.file_error.lock() =
+            made.as_ref().err().filter(|it| !is_full(it)).map(ToString::to_string);
         match made {
             Ok(file) => {
                 if let Next::Preparing { recycled: Some(generation) } = self.next {
@@ -223,8 +225,9 @@ impl Space {
             }
             Err(error) => {
                 if !self.shared.counters.out_of_space.swap(true, Ordering::Relaxed) && !self.shared.queue.stopping() {
-                    let reason = if is_full(&error) { "free some space: writes will wait" } else { "will try again" };
-                    tracing::warn!(dir = %self.shared.dir.path.display(), %error, reason, "no free space for a journal file");
+                    let what =
+                        if is_full(&error) { "no free space for a journal file" } else { "can't make a journal file" };
+                    tracing::warn!(dir = %self.shared.dir.path.display(), %error, "{what}; writes will wait");
                 }
                 self.next = Next::Missing { retry_at: Instant::now() + RETRY_DELAY };
             }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::{ManagementRequest, NewTopic, OffsetAt};
 use model::{BrokerId, PartitionId};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use wire::messages::InitProducerIdRequest;
 
 use super::operator::{cluster, create, until};
@@ -133,13 +134,14 @@ fn brokers_that_have_missed_a_deletion_do_not_serve_that_topic() {
 #[test]
 fn brokers_that_were_all_frozen_serve_again_once_the_controller_is_back() {
     in_simulated_time(1, async {
-        let context = cluster_without_controller().await;
-        let (dead, live) = context.fleet.nodes().split_at(2);
-        live.iter().for_each(|it| it.pause());
+        let (context, _) = five_brokers().await;
+        let routes = || (1..=5).flat_map(|from| (1..=5).map(move |to| (from, to)));
+        context.fleet.links().cut(routes());
+        context.fleet.nodes().iter().for_each(|it| it.pause());
         sleep(BALANCING_TIME).await;
-        live.iter().for_each(|it| it.resume());
-        sleep(10 * BALANCING_TIME).await;
-        assert!(start_all(&context, dead, "again").await);
+        context.fleet.nodes().iter().for_each(|it| it.resume());
+        sleep(10 * BALANCING_TIME).await; // requests to the controller time out
+        context.fleet.links().repair(routes());
         assert!(heal::is_led(&context, None).await);
     });
 }
@@ -176,7 +178,9 @@ fn a_repeated_deletion_spares_a_new_topic_with_that_name() {
             client.another().create_topic(&new).await.unwrap();
             nodes.iter().for_each(|node| node.cut_connections(1));
         };
+        let begun = Instant::now();
         tokio::join!(biased; client.delete_topic("orders"), recreate).0.unwrap();
+        assert!(begun.elapsed() > Duration::from_secs(5), "it waits for the frozen broker again");
         client.topic("orders").await.unwrap();
     });
 }
