@@ -3,7 +3,7 @@
 # Two producers put numbers into the topic `messages` at different rates. The queue `work` hands them out to slow consumers, each
 # number to one of them. Start more (--scale consumer=3), or stop them and start them again: nothing is missing.
 x-part: &part
-  image: node:20-alpine
+  image: node:26-alpine
   working_dir: /app
   volumes: ["../tests/clients/kafkajs:/source:ro"]
   environment: { KAFKA_BROKERS: "tidelog:9092", KAFKA_TOPIC: messages }

@@ -7,17 +7,6 @@
   <version>1</version>
   <packaging>pom</packaging>
 
-  <dependencyManagement>
-    <dependencies>
-      <!-- 4.4.0 of this one is not published; the broker runs with the one before. -->
-      <dependency>
-        <groupId>org.apache.kafka</groupId>
-        <artifactId>kafka-tools-api</artifactId>
-        <version>4.3.1</version>
-      </dependency>
-    </dependencies>
-  </dependencyManagement>
-
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>
@@ -37,7 +26,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>

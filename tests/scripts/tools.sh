@@ -9,7 +9,7 @@ TOOLS=$PWD/target/tools
 PATH=$TOOLS/bin:$PATH:/usr/sbin:/sbin$(printf ':%s' /usr/lib/postgresql/*/bin)
 
 install_core_tools() {
-  export GOTOOLCHAIN=auto # since 1.21, Go downloads the version that go.mod specifies
+  export GOTOOLCHAIN=auto # Go downloads the version that go.mod specifies
   unset JAVA_HOME         # Maven must use the JDK on the PATH, as the tests do
   # The tools contain their own path, so they can't move with the repository.
   [ "$(cat "$TOOLS/path" 2>/dev/null || echo "$TOOLS")" = "$TOOLS" ] || rm -rf "$TOOLS"
@@ -25,7 +25,7 @@ install_extended_tools() {
   install_programs
   install_node_libraries platformatic confluent_javascript console schemas amqplib aws_sdk ioredis testing
   if provide go go go; then install go build_go tests/clients/go; else needs go go; fi
-  if provide python python=3.12 python3; then
+  if provide python python=3.15 python3; then
     install python install_python tests/clients/python/requirements.txt
   else
     needs python python
@@ -52,8 +52,8 @@ how_to_get() {
       return ;;
     failed) echo "fix the error in target/tools/logs/$1.log, then ./test.sh --clients"; return ;;
     micromamba) echo "put micromamba on the PATH (it installs Kubernetes, Helm, MinIO, RabbitMQ, Redis and actionlint from conda-forge)"; return ;;
-    go) echo "put Go 1.21 or later on the PATH, or micromamba, which installs it"; return ;;
-    node) echo "put Node.js 20.19 or later and npm on the PATH, or micromamba, which installs them"; return ;;
+    go) echo "put Go 1.27 or later on the PATH, or micromamba, which installs it"; return ;;
+    node) echo "put Node.js 26 or later and npm on the PATH, or micromamba, which installs them"; return ;;
     debian) echo "run the tests on Debian or Ubuntu, whose static shells go into the container image"; return ;;
     compilers) packages="g++ make" ;;
     jdk) packages="default-jdk-headless maven" ;;
@@ -116,10 +116,10 @@ expose() {
 # works TOOLCHAIN: succeeds if the toolchain is on the PATH, and new enough.
 works() {
   case $1 in
-    node) has npm && node -e 'process.exit(process.features.require_module ? 0 : 1)' ;;
-    jdk) has mvn && javac --release 17 --version ;;
+    node) has npm && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' ;;
+    jdk) has mvn && javac --release 25 --version ;;
     go) go list -C tests/clients/go -m ;;
-    python) python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' ;;
+    python) python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' ;;
   esac >/dev/null 2>&1
 }
 
@@ -221,7 +221,7 @@ install_from_conda() {
 # install_node_libraries LIBRARY...
 install_node_libraries() {
   local library
-  provide node nodejs=22 node npm || { needs node "$@"; return; }
+  provide node nodejs=26 node npm || { needs node "$@"; return; }
   for library; do
     install "$library" install_npm_packages "tests/clients/$library/package-lock.json"
     # `import` finds packages only in the directories above a script.
@@ -246,7 +246,7 @@ install_npm_packages() {
 }
 
 install_java_libraries() {
-  provide jdk "openjdk=17 maven" java javac keytool mvn || { needs jdk java kafka; return; }
+  provide jdk "openjdk=25 maven" java javac keytool mvn || { needs jdk java kafka; return; }
   install java build_java tests/clients/java
   install kafka download_kafka tests/kafka/pom.xml
 }

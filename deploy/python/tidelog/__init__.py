@@ -1,7 +1,5 @@
 """Private Tidelog brokers for tests. `tidelog fixture` runs them, and cleans up when this process ends."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

@@ -1,7 +1,5 @@
 """The fixtures `tidelog` and `tidelog_cluster`. pytest finds them through the wheel's entry point."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -110,7 +110,7 @@ def test_a_topic_and_a_route_to_its_name_are_not_both_created_at_the_same_moment
     def succeeds(call, *arguments, **options):
         try:
             call(*arguments, **options)
-        except (ClientError, pika.exceptions.ChannelClosedByBroker):
+        except ClientError, pika.exceptions.ChannelClosedByBroker:
             return False
         return True
 
