@@ -8,7 +8,6 @@
 //! | `failures` | killed brokers, and a consumer that stops reading |
 //! | `guarantees` | new bindings on a frozen broker, dropped messages, and full memory |
 //! | `quotas` | the byte rates of a user |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod failures;
 mod guarantees;

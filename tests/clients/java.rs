@@ -1,4 +1,4 @@
-//! Kafka's own console tools (4.3.1, the newest published version), and a program with its Java client (4.4.0).
+//! Kafka's own console tools, and a program with its Java client, both of version 4.4.0.
 
 use std::time::Instant;
 

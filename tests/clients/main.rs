@@ -1,5 +1,4 @@
 //! The first steps of each client's users, with the real binary. There is one test for each program and behaviour.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod articles;
 mod bucket;

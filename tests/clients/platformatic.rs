@@ -1,4 +1,4 @@
-//! @platformatic/kafka 1.35, the newest version for Node 20. Each walk is a script in `platformatic/walk` that checks
+//! @platformatic/kafka 2.20. Each walk is a script in `platformatic/walk` that checks
 //! its own results.
 
 use support::{TestBroker, node};

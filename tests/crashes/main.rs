@@ -2,7 +2,6 @@
 //!
 //! Tests with a cluster run one at a time (`support::alone`). Three brokers and their clients use a whole small machine. With
 //! two clusters, brokers would wait longer for a CPU than for a new leader, and the tests would only measure that.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod catching_up;
 mod cluster;

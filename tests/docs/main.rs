@@ -12,7 +12,6 @@
 //!
 //! `localhost:9092`, `:5672` and `:9324` are replaced by the addresses of the test's broker, and `kafka-1:9092` by
 //! that of Apache Kafka.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod commands;
 mod page;

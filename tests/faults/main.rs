@@ -2,7 +2,6 @@
 //! at any system call, and object stores that fail.
 //!
 //! Some of the tests mount small file systems, and some need strace.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod bucket;
 mod corruption;

@@ -12,15 +12,14 @@ use support::librdkafka::{create_topic_on, flush, producer};
 use testkit::process::{Broker, Cluster};
 use wire::StrBytes;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use wire::messages::{ProducerId, TopicName, TxnMarker, WriteTxnMarkersRequest};
+use wire::messages::{ProducerId, TopicName, WriteTxnMarkersRequest};
 
 /// Asks a partition's leader to abort the first transaction of a producer.
 fn abort(leader: &str, topic: &str, producer_id: i64) -> ErrorCode {
     let name = TopicName(StrBytes::from_string(topic.to_owned()));
     let topics = vec![WritableTxnMarkerTopic::default().with_name(name).with_partition_indexes(vec![0])];
     let marker = WritableTxnMarker::default().with_producer_id(ProducerId(producer_id)).with_topics(topics);
-    let request =
-        WriteTxnMarkersRequest { markers: vec![TxnMarker { marker, transaction_version: 0 }], ..Default::default() };
+    let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
     let mut socket = TcpStream::connect(leader).unwrap();
     socket.set_read_timeout(Some(LIMIT)).unwrap();
     socket.write_all(&wire::encode_request(1, 0, None, &request).unwrap().to_bytes()).unwrap();

@@ -13,7 +13,6 @@
 //! | `control_plane` | Kubernetes without nodes, and its command line |
 //! | `kubelet`, `pod` | nodes: they start, probe and stop pods |
 //! | `dns` | the names of services and pods |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod admin;
 mod control_plane;

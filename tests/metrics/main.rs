@@ -1,6 +1,5 @@
 //! Metrics as their users have them: a real Prometheus scrapes brokers under load, and is asked for each metric, each
 //! panel of the dashboard and each alert. `./test.sh` installs Prometheus.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod figures;
 mod http;

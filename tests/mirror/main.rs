@@ -1,5 +1,4 @@
 //! Mirrors of Apache Kafka and of other Tidelog clusters, with real clients and killed processes.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod acls;
 mod common;

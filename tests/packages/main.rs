@@ -10,7 +10,6 @@
 //! | `testcontainers` | the image with the start scripts of Testcontainers' Kafka modules |
 //! | `release` | the licences in each package, and the release workflow |
 //! | `engine` | runs an unpacked image in namespaces, in place of a container engine |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod compose;
 mod engine;

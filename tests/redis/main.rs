@@ -7,7 +7,6 @@
 //! | `limits` | stacks, bad requests, and lists that nobody uses |
 //! | `failures` | killed brokers |
 //! | `programs` | ioredis, redis-py, FastStream, redis-cli, other protocols, security; their linters |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod blocking;
 mod failures;

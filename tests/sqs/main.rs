@@ -5,7 +5,6 @@
 //! | `like_elasticmq` | `python/scenarios.py` on Tidelog and on ElasticMQ |
 //! | `programs` | SNS, Celery, the SDKs for JavaScript and Java, other protocols, Lambda handlers, security; their linters |
 //! | `failures` | killed and frozen brokers |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod failures;
 mod like_elasticmq;

@@ -1,6 +1,5 @@
 //! The start and the stop of the binary, and its rejections to start. Some of these tests measure times, so they run
 //! one at a time.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod tls;
 

@@ -1,5 +1,4 @@
 //! A network namespace for each test with containers, so that all tests may use the same addresses and ports.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};

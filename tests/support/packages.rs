@@ -4,13 +4,13 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use testkit::process::require;
+use testkit::process::{profile_directory, require};
 
 use crate::{Program, node_modules};
 
-/// Returns cargo's build directory. The path of a test program is `<target>/<profile>/deps/<name>`.
+/// Returns cargo's build directory.
 pub fn target() -> PathBuf {
-    std::env::current_exe().expect("a path").ancestors().nth(3).expect("a build directory").to_owned()
+    profile_directory().parent().expect("a build directory").to_owned()
 }
 
 /// Returns the only package with this ending.

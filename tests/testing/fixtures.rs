@@ -75,7 +75,7 @@ fn the_packages_pass_their_type_checkers_and_linters() {
     let mypy = Program::new(require::tool("python").join("bin/mypy")).args(["--strict", "--cache-dir=/dev/null"]);
     mypy.arg("deploy/python/tidelog").in_dir(repository()).run();
     let libraries = node_modules("testing");
-    let flags = "--noEmit --strict --allowJs --checkJs --module node20 --types node --typeRoots";
+    let flags = "--noEmit --strict --allowJs --checkJs --module nodenext --types node --typeRoots";
     let tsc = Program::new(libraries.join(".bin/tsc")).args(flags.split(' ')).arg(libraries.join("@types"));
     tsc.args(["index.js", "cli.js", "types.d.ts"]).in_dir(&repository().join("deploy/npm")).run();
 }

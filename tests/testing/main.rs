@@ -5,7 +5,6 @@
 //! | `ephemeral` | `serve --ephemeral`, its reset and its advertised address |
 //! | `setup` | `apply`, `export` and `--if-exists` |
 //! | `fixtures` | the wheel and the npm package, with the suites in `python/` and `../clients/testing` |
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod ephemeral;
 mod fixtures;

@@ -59,7 +59,7 @@ fn sign(
     let ((ca, ca_key), key) = (certificate_and_key()?, KeyPair::generate()?);
     params.distinguished_name.push(DnType::CommonName, name);
     // The certificate is backdated, so that clients whose clocks are behind accept it. Apple's accept at most 825 days in all.
-    let this_month = jiff::Zoned::now().date().first_of_month();
+    let this_month = jiff::ZonedDateTime::now().date().first_of_month();
     let months =
         [this_month.checked_sub(jiff::Span::new().months(3))?, this_month.checked_add(jiff::Span::new().years(YEARS))?];
     [params.not_before, params.not_after] =

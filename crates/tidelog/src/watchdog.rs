@@ -1,7 +1,6 @@
 //! Ends a broker that hangs while it stops, for example because of its disk. Kubernetes no longer runs the liveness probe
 //! of a terminating pod, whose grace period is days long.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
@@ -28,7 +27,7 @@ impl Watchdog {
     }
 
     /// Sends heartbeats for as long as the runtime's timers and workers make progress.
-    pub(crate) async fn send_heartbeats(&self) -> Infallible {
+    pub(crate) async fn send_heartbeats(&self) -> ! {
         loop {
             tokio::spawn(tokio::time::sleep(HEARTBEAT_INTERVAL)).await.ok();
             self.0.send(()).ok();

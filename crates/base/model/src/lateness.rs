@@ -33,7 +33,7 @@ impl TimerDelay {
             let step = difference / SMOOTHING + difference.signum() * i64::from(difference % SMOOTHING != 0);
             Some((mean_us as i64 + step) as u64)
         };
-        self.mean_us.fetch_update(Ordering::Relaxed, Ordering::Relaxed, changed).ok();
+        self.mean_us.try_update(Ordering::Relaxed, Ordering::Relaxed, changed).ok();
     }
 
     /// Returns the extra time to wait for other brokers on a busy machine.

@@ -15,11 +15,7 @@ const NEWEST: i16 = 5;
 
 fn request(version: i16) -> ApiVersionsRequest {
     let word = |word: &'static str| if version < 3 { StrBytes::default() } else { StrBytes::from_static_str(word) };
-    ApiVersionsRequest {
-        client_software_name: word("scenario"),
-        client_software_version: word("1.0"),
-        ..ApiVersionsRequest::default()
-    }
+    ApiVersionsRequest::default().with_client_software_name(word("scenario")).with_client_software_version(word("1.0"))
 }
 
 /// The APIs that Kafka serves only with a plug-in for pushed metrics.
@@ -112,11 +108,9 @@ pub(crate) async fn names_of_software_are_checked(target: Target) {
         ("a", "1.", ErrorCode::InvalidRequest),
     ] {
         for version in [3, 4, NEWEST] {
-            let request = ApiVersionsRequest {
-                client_software_name: str_bytes(name),
-                client_software_version: str_bytes(number),
-                ..ApiVersionsRequest::default()
-            };
+            let request = ApiVersionsRequest::default()
+                .with_client_software_name(str_bytes(name))
+                .with_client_software_version(str_bytes(number));
             let response = ask(&target, &mut connection, version, &request).await;
             assert_eq!(error(response.error_code), expected, "{name:?} {number:?}");
         }
@@ -139,7 +133,7 @@ pub(crate) async fn a_client_that_means_another_broker_is_told(target: Target) {
         (Some(StrBytes::default()), 1, ErrorCode::RebootstrapRequired),
         (None, -2, ErrorCode::InvalidRequest),
     ] {
-        let request = ApiVersionsRequest { cluster_id: cluster_id.clone(), node_id, ..request(5) };
+        let request = request(5).with_cluster_id(cluster_id.clone()).with_node_id(node_id);
         let response = ask(&target, &mut connection, 5, &request).await;
         assert_eq!(error(response.error_code), expected, "{cluster_id:?} {node_id}");
         assert_eq!(response.api_keys.is_empty(), expected != ErrorCode::None);

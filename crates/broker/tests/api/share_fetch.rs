@@ -114,13 +114,11 @@ impl Sharer {
         let partition = AcknowledgePartition::default()
             .with_acknowledgement_batches(vec![batch.with_acknowledge_types(vec![kind])]);
         let topic = AcknowledgeTopic::default().with_topic_id(self.topic.id).with_partitions(vec![partition]);
-        let request = ShareAcknowledgeRequest {
-            group_id: Some(str_bytes(&self.group)),
-            member_id: Some(str_bytes(MEMBER)),
-            share_session_epoch: self.session_epoch,
-            topics: vec![topic],
-            ..ShareAcknowledgeRequest::default()
-        };
+        let request = ShareAcknowledgeRequest::default()
+            .with_group_id(Some(str_bytes(&self.group).into()))
+            .with_member_id(Some(str_bytes(MEMBER)))
+            .with_share_session_epoch(self.session_epoch)
+            .with_topics(vec![topic]);
         let response = self.connection.call_unrecorded(self.version, &request).await;
         let partition = response.responses.first().map_or(0, |topic| topic.partitions[0].error_code);
         let errors = (error(response.error_code), error(partition));

@@ -90,7 +90,7 @@ impl List {
             return Ok(print_text(&format!("{}\n", rows.map(object).collect::<Value>()))?);
         }
         let headings = columns.iter().map(|(name, _)| (*name).to_owned()).collect::<Vec<_>>();
-        let headings = Some(headings).filter(|_| !self.no_table_headers && !objects.is_empty());
+        let headings = (!self.no_table_headers && !objects.is_empty()).then_some(headings);
         let rows = rows.map(|row| row.map(|(_, cell)| text_of(&cell)).collect());
         Ok(print_text(&headings.into_iter().chain(rows).map(|row| row.join("\t") + "\n").collect::<String>())?)
     }

@@ -41,12 +41,12 @@ pub fn parse_moment(text: &str, now_ms: i64, zone: &TimeZone) -> Result<i64, Str
         return Ok(moment.as_millisecond().max(0));
     }
     let local = text.parse::<DateTime>().map_err(|_| invalid("is not a time"))?;
-    let zoned = zone.to_ambiguous_zoned(local);
+    let zoned = zone.to_ambiguous_timestamp(local);
     // In some zones the clocks change at midnight. A date still means the start of that day.
     if zoned.is_ambiguous() && text.contains(':') {
         return Err(invalid("is ambiguous without a UTC offset, because the clocks change then"));
     }
-    Ok(zoned.compatible().map_err(|_| invalid("is not a time"))?.timestamp().as_millisecond().max(0))
+    Ok(zoned.compatible().map_err(|_| invalid("is not a time"))?.as_millisecond().max(0))
 }
 
 /// Parses a number without a sign.

@@ -36,7 +36,7 @@ impl Client {
                     let code = reason.code();
                     (reason, matches!(code, Some(ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend)))
                 }
-                Err(NotSent(reason, may_be_written)) => (reason, may_be_written),
+                Err(NotSent(reason, may_be_written)) => (*reason, may_be_written),
             };
             may_be_in_log |= may_be_written;
             if may_be_in_log && (!is_known || error.code() == Some(ErrorCode::UnknownProducerId)) {
@@ -54,8 +54,8 @@ impl Client {
         partition: i32,
         batch: &Bytes,
     ) -> Result<Result<i64, ClientError>, NotSent> {
-        let leader = topic.leader(partition).map_err(|err| NotSent(err, false))?;
-        let connection = self.broker(leader).await.map_err(|err| NotSent(err, false))?;
+        let leader = topic.leader(partition).map_err(|err| NotSent(err.into(), false))?;
+        let connection = self.broker(leader).await.map_err(|err| NotSent(err.into(), false))?;
         let data = PartitionProduceData::default().with_index(partition).with_records(Some(batch.clone()));
         let data = TopicProduceData::default()
             .with_name(wire::messages::TopicName(text(&topic.name)))
@@ -63,14 +63,14 @@ impl Client {
             .with_partition_data(vec![data]);
         let request =
             ProduceRequest::default().with_acks(-1).with_timeout_ms(self.timeout_ms()).with_topic_data(vec![data]);
-        let response = connection.call(&request).await.map_err(|err| NotSent(err, true))?;
+        let response = connection.call(&request).await.map_err(|err| NotSent(err.into(), true))?;
         let answer = response.responses.into_iter().flat_map(|topic| topic.partition_responses).next();
         Ok(offset(topic, &answer.unwrap_or_default()))
     }
 }
 
 /// The reason why there is no response, and whether the leader may have the batch.
-struct NotSent(ClientError, bool);
+struct NotSent(Box<ClientError>, bool);
 
 fn offset(topic: &Topic, answer: &PartitionProduceResponse) -> Result<i64, ClientError> {
     match ErrorCode::from_code(answer.error_code) {

@@ -279,11 +279,9 @@ impl Connection {
     }
 
     async fn ask_versions(&self, limit: Duration) -> Result<Served, ClientError> {
-        let request = ApiVersionsRequest {
-            client_software_name: StrBytes::from_static_str("tidelog"),
-            client_software_version: StrBytes::from_static_str(env!("CARGO_PKG_VERSION")),
-            ..ApiVersionsRequest::default()
-        };
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name(StrBytes::from_static_str("tidelog"))
+            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
         let ask = async |version| {
             let response = self.exchange(self.frame(&request, version)?).await?;
             self.decode::<ApiVersionsRequest>(version, response)

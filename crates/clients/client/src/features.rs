@@ -31,11 +31,9 @@ impl Client {
     /// Fails if no broker can be reached.
     pub async fn feature_upgrades(&self) -> Result<Vec<FeatureUpgrade>, ClientError> {
         // Connections begin with an older version of this request, whose response omits features that can be off.
-        let request = ApiVersionsRequest {
-            client_software_name: text("tidelog"),
-            client_software_version: text(env!("CARGO_PKG_VERSION")),
-            ..ApiVersionsRequest::default()
-        };
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name(text("tidelog"))
+            .with_client_software_version(text(env!("CARGO_PKG_VERSION")));
         let response = self.call_any(&request).await?;
         let level = |name: &StrBytes| {
             let finalized = response.finalized_features.iter().find(|feature| feature.name == *name);

@@ -173,13 +173,11 @@ impl ShareMember {
                 let partitions = vec![partition.with_acknowledgement_batches(batches)];
                 AcknowledgeTopic::default().with_topic_id(topic.0).with_partitions(partitions)
             });
-            let request = ShareAcknowledgeRequest {
-                group_id: Some(text(&self.group)),
-                member_id: Some(text(&self.id)),
-                share_session_epoch: session.epoch,
-                topics: topics.collect(),
-                ..ShareAcknowledgeRequest::default()
-            };
+            let request = ShareAcknowledgeRequest::default()
+                .with_group_id(Some(text(&self.group).into()))
+                .with_member_id(Some(text(&self.id)))
+                .with_share_session_epoch(session.epoch)
+                .with_topics(topics.collect());
             let response = session.connection.call(&request).await?;
             session.epoch += 1;
             let what = || format!("acknowledging records of the share group {}", self.group);

@@ -51,7 +51,7 @@ impl Client {
     /// Removes a user's passwords and delegation tokens, so that nobody can log in as this user any more.
     pub async fn remove_user(&self, user: &User) -> Result<(), ClientError> {
         // Until a hash from RabbitMQ is gone, a login may add a password for SCRAM-SHA-512.
-        let may_be_added = Some(&Scram::Sha512).filter(|_| user.mechanisms == [security::ImportedHash::MECHANISM]);
+        let may_be_added = (user.mechanisms == [security::ImportedHash::MECHANISM]).then_some(&Scram::Sha512);
         for mechanism in user.mechanisms.iter().chain(may_be_added) {
             let name = StrBytes::from_string(user.name.clone());
             let deletion = ScramCredentialDeletion::default().with_name(name).with_mechanism(mechanism.code());

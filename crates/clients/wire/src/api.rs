@@ -1,9 +1,8 @@
 //! The table of APIs: those of Kafka 4.4.0, and the versions of them that Tidelog serves.
 //!
 //! This table is the single source of truth: the ApiVersions response, `docs/compatibility.md` and the tests are
-//! derived from it. `ApiKey::valid_versions()` of the crate `kafka-protocol` is never used, because it lists versions
-//! that the crate can't decode (OffsetCommit 10, OffsetFetch 10), and one that Kafka itself does not serve
-//! (InitProducerId 6).
+//! derived from it. `ApiKey::valid_versions()` of the crate `kafka-protocol` is never used, because it lists a version
+//! that Kafka itself does not serve (InitProducerId 6).
 
 use crate::versions::Versions;
 

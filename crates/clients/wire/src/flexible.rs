@@ -1,4 +1,4 @@
-//! Macros for APIs that `kafka-protocol` lacks: `structures` generates a message's type and codec from a list of its
+//! Macros for APIs with types of our own: `structures` generates a message's type and codec from a list of its
 //! fields, and `flexible_apis` makes such types the request and the response of an API. All versions of these APIs must
 //! be flexible.
 

@@ -1,8 +1,8 @@
 //! The messages, with one type for all versions of an API. Most types come from the crate `kafka-protocol`. The others
-//! replace types that are incomplete there.
+//! have a more useful form, or fields that only Tidelog knows.
 //!
 //! Always use the types from here, never those of `kafka_protocol::messages`. If both have the same name, the type here
-//! is the complete one.
+//! is the one that is served.
 //!
 //! Newer versions move some values to other fields, such as a list of groups instead of a single group. In the code,
 //! messages always have the *newest form*, regardless of the wire version. Decoding leaves the old fields empty.
@@ -25,29 +25,19 @@ use crate::pieces::Pieces;
 use crate::{Malformed, Unencodable};
 
 pub mod admin;
-mod api_versions;
 pub mod broker_status;
 mod by_crate;
-mod delete_groups;
-mod describe_log_dirs;
 mod fetch;
-mod offsets;
 mod request_forms;
 mod response_forms;
-mod share_acknowledge;
 mod share_fetch;
 mod share_offsets;
 pub mod streams_groups;
 mod txn_offset_commit;
-mod write_txn_markers;
 
 pub use crate::{ApiKey, RequestHeader};
-pub use api_versions::ApiVersionsRequest;
-pub use delete_groups::{DeletableGroupResult, DeleteGroupsResponse};
-pub use describe_log_dirs::{DescribeLogDirsResponse, DescribeLogDirsResult};
 pub use fetch::{FetchReply, FetchReplyEndpoint, FetchReplyPartition, FetchReplyTopic};
 pub use kafka_protocol::messages::*;
-pub use share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 pub use share_fetch::{ShareFetchPartition, ShareFetchRequest, ShareFetchResponse, ShareFetchTopic};
 pub use share_offsets::{
     DescribeShareGroupOffsetsResponse, ShareFigures, ShareGroupOffsets, ShareLock, SharePartitionOffset,
@@ -59,7 +49,6 @@ pub use streams_groups::{
     StreamsGroupTopologyDescriptionUpdateResponse,
 };
 pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-pub use write_txn_markers::{TxnMarker, WriteTxnMarkersRequest};
 
 /// A Tidelog-specific tagged field of the AlterPartitionReassignments request. Its one byte is a replication factor,
 /// which all partitions with fewer replicas get. The cluster chooses the brokers.

@@ -1,4 +1,4 @@
-//! Encodes and decodes the protocol's primitive types, for the message types that `kafka-protocol` lacks. The names
+//! Encodes and decodes the protocol's primitive types, for our own message types. The names
 //! follow the methods `get_` and `put_` of the crate `bytes`: `get` removes the value from the start of `body`, and
 //! `put` appends it to `out`.
 //!

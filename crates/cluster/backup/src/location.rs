@@ -45,7 +45,7 @@ impl BackupLocation {
     /// `from.number`, or if listing is denied.
     pub(crate) fn last_listed(&self, from: ObjectId) -> io::Result<Option<u64>> {
         let before = self.name(ObjectId { number: from.number.saturating_sub(1), ..from });
-        let after = Some(&*before).filter(|_| from.number > 0);
+        let after = (from.number > 0).then_some(&*before);
         match self.bucket.list(&format!("{}/{}", self.folder(), from.stream), after) {
             Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(None),
             listed => {

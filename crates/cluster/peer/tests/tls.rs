@@ -166,6 +166,7 @@ async fn brokers_that_make_their_certificates_from_one_secret_meet_and_no_others
 }
 
 #[tokio::test(start_paused = true)]
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
 async fn a_stranger_without_a_certificate_is_let_in_nowhere() {
     let authority = Ca::new();
     let broker = end(authority.credentials(HOST)).await;

@@ -98,7 +98,7 @@ impl DiskSpace {
     /// would stay free. If less than the reserve would, the disk is treated as full until the next measurement.
     fn take(&self, bytes: usize, kept_bytes: u64) -> bool {
         let less = |free: u64| free.checked_sub(2 * bytes as u64).filter(|left| *left >= kept_bytes);
-        let left = self.free_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).ok().and_then(less);
+        let left = self.free_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, less).ok().and_then(less);
         if left < Some(self.reserve_bytes) {
             self.set_full(true);
         }

@@ -157,7 +157,7 @@ pub struct CleanupPolicy {
 }
 
 impl std::str::FromStr for CleanupPolicy {
-    type Err = std::convert::Infallible;
+    type Err = !;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let has = |policy| text.split(',').any(|word| word == policy);

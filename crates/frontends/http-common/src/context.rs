@@ -1,6 +1,5 @@
 //! The context of a request: the user that it acts as, and the format of the response.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -101,10 +100,10 @@ pub(crate) async fn authenticate(site: &Site, headers: &HeaderMap) -> Result<Opt
 }
 
 impl FromRequestParts<Arc<Site>> for RequestContext {
-    type Rejection = Infallible;
+    type Rejection = !;
 
     /// Takes the session that [`admit`](crate::admit) has found.
-    async fn from_request_parts(parts: &mut Parts, site: &Arc<Site>) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, site: &Arc<Site>) -> Result<Self, !> {
         let (client, user, token, user_state) = match parts.extensions.get::<Arc<Session>>() {
             Some(it) => (it.client.clone(), Some(it.credentials.user.clone()), it.token.clone(), it.user_state.clone()),
             None => (site.client.clone(), None, site.token.clone(), site.user_state.clone()),

@@ -1,7 +1,6 @@
 //! The metrics response body, rendered in chunks as the client reads. A slow client therefore holds only one chunk in
 //! memory, plus a snapshot that it shares with other requests, instead of the whole response.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -64,9 +63,9 @@ impl Page {
 
 impl Body for Page {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         Poll::Ready(Some(self.next()).filter(|piece| !piece.is_empty()).map(|piece| Ok(Frame::data(piece))))
     }
 

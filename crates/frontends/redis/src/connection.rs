@@ -117,7 +117,7 @@ async fn until_stop<T>(broker: &Broker, work: impl Future<Output = T>) -> Option
 }
 
 impl Connection<'_> {
-    async fn run(&mut self, broker: &Broker) -> Step<std::convert::Infallible> {
+    async fn run(&mut self, broker: &Broker) -> Step<!> {
         let too_late = |_| Closing::Rejected(format!("the client has not authenticated in {LOGIN_TIMEOUT:?}"));
         let login = until_stop(broker, timeout(LOGIN_TIMEOUT, Box::pin(self.await_login()))).await;
         login.ok_or(Closing::BrokerStops)?.map_err(too_late)??;

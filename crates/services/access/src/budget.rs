@@ -123,7 +123,7 @@ impl Budget {
 
     fn try_reserve(self: &Arc<Self>, bytes: usize) -> Option<Share> {
         let more = |used: usize| (used < self.limit).then_some(used + bytes);
-        self.used.fetch_update(Ordering::AcqRel, Ordering::Acquire, more).ok()?;
+        self.used.try_update(Ordering::AcqRel, Ordering::Acquire, more).ok()?;
         Some(Share { budget: self.clone(), bytes })
     }
 }

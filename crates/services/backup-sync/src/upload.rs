@@ -3,7 +3,7 @@
 //! its backup, and then uploads nothing more.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
+
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -100,12 +100,12 @@ impl BackupSync {
         tokio::select! {
             biased;
             step = self.env.blocking(step) => step,
-            never = self.send_heartbeats(active), if !active.is_awaited => match never {},
+            never = self.send_heartbeats(active), if !active.is_awaited => never,
         }
     }
 
     /// Keeps a standby from taking over while a step takes long and the broker acknowledges writes.
-    async fn send_heartbeats(&self, active: &Active) -> Infallible {
+    async fn send_heartbeats(&self, active: &Active) -> ! {
         loop {
             sleep(active.period).await;
             let heartbeat = active.heartbeat.clone();

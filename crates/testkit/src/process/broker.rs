@@ -268,12 +268,13 @@ impl Launch {
 
 /// Returns the path of the executable under test: BROKER_BINARY, or the one that was built with the running test.
 pub fn binary() -> PathBuf {
-    if let Some(path) = std::env::var_os("BROKER_BINARY") {
-        return PathBuf::from(path);
-    }
-    // The path of a test is <target>/<profile>/deps/<name>.
+    std::env::var_os("BROKER_BINARY").map_or_else(|| profile_directory().join("tidelog"), PathBuf::from)
+}
+
+/// Returns `<target>/<profile>`. The path of the running test is `<target>/<profile>/build/<package>/<hash>/out/<name>`.
+pub fn profile_directory() -> PathBuf {
     let own = std::env::current_exe().unwrap_or_default();
-    own.ancestors().nth(2).unwrap_or(Path::new("target/debug")).join("tidelog")
+    own.ancestors().nth(5).unwrap_or(Path::new("target/debug")).to_owned()
 }
 
 /// Returns a loopback address that no other process uses. The system chooses the port.

@@ -23,7 +23,7 @@ pub mod require;
 mod tests;
 mod usage;
 
-pub use broker::{Broker, Launch, READY_LIMIT, STOP_LIMIT, binary};
+pub use broker::{Broker, Launch, READY_LIMIT, STOP_LIMIT, binary, profile_directory};
 pub use child::{Child, Finished, Stream};
 pub use cluster::Cluster;
 pub use elasticmq::start_elasticmq;

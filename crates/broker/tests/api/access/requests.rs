@@ -134,8 +134,15 @@ async fn ask_about_other_groups(connection: &mut Connection, names: &Names) {
     let (group_id, member_id) = session();
     ask(connection, 1, ShareFetchRequest { group_id, member_id, share_session_epoch: 5, ..Default::default() }).await;
     let (group_id, member_id) = session();
-    ask(connection, 1, ShareAcknowledgeRequest { group_id, member_id, share_session_epoch: 5, ..Default::default() })
-        .await;
+    ask(
+        connection,
+        1,
+        ShareAcknowledgeRequest::default()
+            .with_group_id(group_id.map(Into::into))
+            .with_member_id(member_id)
+            .with_share_session_epoch(5),
+    )
+    .await;
     let offsets = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(id()).with_topics(None);
     ask(connection, 0, DescribeShareGroupOffsetsRequest::default().with_groups(vec![offsets])).await;
     let offsets = AlterShareGroupOffsetsRequestTopic::default().with_topic_name(name());
@@ -175,8 +182,8 @@ async fn ask_about_transactions(connection: &mut Connection, names: &Names) {
     let topic =
         WritableTxnMarkerTopic::default().with_name(topic_name(&names.topic.name)).with_partition_indexes(vec![0]);
     let marker = WritableTxnMarker::default().with_producer_id(ProducerId(7)).with_topics(vec![topic]);
-    let markers = vec![TxnMarker { marker, transaction_version: 0 }];
-    ask(connection, 1, WriteTxnMarkersRequest { markers, ..WriteTxnMarkersRequest::default() }).await;
+    let markers = vec![marker];
+    ask(connection, 1, WriteTxnMarkersRequest::default().with_markers(markers)).await;
 }
 
 /// Waits until the coordinator of a transactional id is ready.

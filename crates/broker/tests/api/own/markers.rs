@@ -5,7 +5,7 @@ use std::rc::Rc;
 use disk::SimDisk;
 use model::ErrorCode;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use wire::messages::{ApiVersionsRequest, TxnMarker, WriteTxnMarkersRequest};
+use wire::messages::{ApiVersionsRequest, WriteTxnMarkersRequest};
 
 use crate::own::{start, target};
 use crate::support::error;
@@ -25,8 +25,8 @@ async fn a_transaction_in_use_is_not_ended_by_hand() {
         .with_producer_id(producer.producer.0)
         .with_producer_epoch(producer.producer.1)
         .with_topics(vec![of_topic]);
-    let markers = vec![TxnMarker { marker, transaction_version: 0 }];
-    let abort = WriteTxnMarkersRequest { markers, ..WriteTxnMarkersRequest::default() };
+    let markers = vec![marker];
+    let abort = WriteTxnMarkersRequest::default().with_markers(markers);
     let mut connection = target.connect().await;
     let mut aborted = async || {
         let answered = connection.call_unrecorded(1, &abort).await;
@@ -43,11 +43,9 @@ async fn a_java_producer_may_retry_a_commit_that_has_overtaken_its_records() {
     let target = target("markers::early", &running);
     let topic = target.topic("a").await;
     let mut producer = Producer::new(&target, &target.name("id"), NEW).await;
-    let java = ApiVersionsRequest {
-        client_software_name: str_bytes("apache-kafka-java"),
-        client_software_version: str_bytes("4.3.1"),
-        ..ApiVersionsRequest::default()
-    };
+    let java = ApiVersionsRequest::default()
+        .with_client_software_name(str_bytes("apache-kafka-java"))
+        .with_client_software_version(str_bytes("4.3.1"));
     producer.connection.call_unrecorded(3, &java).await;
     assert_eq!(producer.try_to_end(true).await, ErrorCode::ConcurrentTransactions);
     producer.send(&topic, "x").await;

@@ -55,12 +55,10 @@ async fn a_client_is_told_what_matches_it_and_its_last_push_is_kept() {
     let (running, clock) = broker().await;
     let target = target("telemetry::kept", &running);
     let mut connection = target.connect().await;
-    let hello = ApiVersionsRequest {
-        client_software_name: str_bytes("some-library"),
-        client_software_version: str_bytes("1.2"),
-        ..ApiVersionsRequest::default()
-    };
-    let odd = ApiVersionsRequest { client_software_name: str_bytes("-no name-"), ..hello.clone() };
+    let hello = ApiVersionsRequest::default()
+        .with_client_software_name(str_bytes("some-library"))
+        .with_client_software_version(str_bytes("1.2"));
+    let odd = hello.clone().with_client_software_name(str_bytes("-no name-"));
     let rejected = connection.call_unrecorded(4, &odd).await;
     assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest, "it leaves no trace");
     connection.call_unrecorded(4, &hello).await;

@@ -71,7 +71,7 @@ impl Lambda<'_> {
         // The batch is kept while the URL can't be reached, since each further receive would use up an attempt.
         let response = tokio::select! {
             response = self.when_reachable(async || self.worker.run_job(job).await) => response,
-            never = self.keep_hidden(messages, seconds) => match never {},
+            never = self.keep_hidden(messages, seconds) => never,
         };
         if let Err(JobError::Fatal(_) | JobError::Unreachable(_)) = response
             && self.call("UndoReceiveBatch", entries(messages.iter(), None)).await.is_err()
@@ -110,7 +110,7 @@ impl Lambda<'_> {
         }
     }
 
-    async fn keep_hidden(&self, messages: &[Value], seconds: u64) -> std::convert::Infallible {
+    async fn keep_hidden(&self, messages: &[Value], seconds: u64) -> ! {
         let length = Duration::from_secs(seconds);
         loop {
             sleep(length / 3).await;

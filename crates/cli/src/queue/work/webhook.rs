@@ -33,6 +33,7 @@ pub(super) struct Webhook {
 }
 
 impl Webhook {
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
     pub(super) fn new(url: &str, headers: &[(String, String)]) -> Result<Self, Failure> {
         let is_http = |url: &Uri| matches!(url.scheme_str(), Some("http" | "https"));
         let url = url.parse().ok().filter(is_http).ok_or("--url must be a URL such as http://localhost:8080/jobs")?;

@@ -61,7 +61,7 @@ async fn pass(mut client: TcpStream, broker: SocketAddr, losses: Arc<AtomicU32>)
         let answer = frame(&mut broker).await?;
         let is_produce = i16::from_be_bytes([request[4], request[5]]) == PRODUCE;
         let lose = |losses: u32| losses.checked_sub(1);
-        if is_produce && losses.fetch_update(Ordering::SeqCst, Ordering::SeqCst, lose).is_ok() {
+        if is_produce && losses.try_update(Ordering::SeqCst, Ordering::SeqCst, lose).is_ok() {
             return None;
         }
         client.write_all(&answer).await.ok()?;

@@ -4,11 +4,9 @@ use super::*;
 use crate::{APIS, Support};
 
 fn request(name: &'static str, version: &'static str) -> ApiVersionsRequest {
-    ApiVersionsRequest {
-        client_software_name: StrBytes::from_static_str(name),
-        client_software_version: StrBytes::from_static_str(version),
-        ..ApiVersionsRequest::default()
-    }
+    ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str(name))
+        .with_client_software_version(StrBytes::from_static_str(version))
 }
 
 fn answer(version: i16, request: &ApiVersionsRequest) -> ApiVersionsResponse {
@@ -58,10 +56,8 @@ fn names_and_versions_of_client_software_are_checked_from_version_3() {
 
 #[test]
 fn a_client_that_means_another_broker_must_bootstrap_again() {
-    let meaning = |cluster: Option<&'static str>, node_id| ApiVersionsRequest {
-        cluster_id: cluster.map(StrBytes::from_static_str),
-        node_id,
-        ..request("test", "1")
+    let meaning = |cluster: Option<&'static str>, node_id| {
+        request("test", "1").with_cluster_id(cluster.map(StrBytes::from_static_str)).with_node_id(node_id)
     };
     assert_eq!(error(5, &meaning(None, -1)), ErrorCode::None);
     assert_eq!(error(5, &meaning(Some("our-cluster"), 1)), ErrorCode::None);

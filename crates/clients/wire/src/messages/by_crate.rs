@@ -24,7 +24,7 @@ pub(super) trait Forms: Clone {
 
 /// Decodes a message without converting it.
 pub(super) fn decode<M: Decodable>(api: ApiKey, body: &mut Bytes, version: i16) -> Result<M, Malformed> {
-    let decoded = M::decode(body, crate_version(api, version));
+    let decoded = M::decode(body, version);
     decoded.map_err(|error| Malformed::Value { api, version, reason: error.to_string() })
 }
 
@@ -44,7 +44,7 @@ pub(super) fn write<M: Encodable>(
     out: &mut BytesMut,
     version: i16,
 ) -> Result<(), Unencodable> {
-    message.encode(out, crate_version(api, version)).map_err(|error| unencodable(api, version, error))
+    message.encode(out, version).map_err(|error| unencodable(api, version, error))
 }
 
 /// Encodes a message given in the newest form, downgrading it if `version` requires that.
@@ -60,22 +60,6 @@ pub(super) fn write_downgraded<M: Encodable + Forms>(
     let mut downgraded = message.clone();
     downgraded.downgrade(version);
     write(api, &downgraded, out, version)
-}
-
-/// Returns the version in which the crate's types encode and decode `version`. It is lower if Kafka has raised the
-/// version without changing the bytes, or if the crate lacks the newest one.
-fn crate_version(api: ApiKey, version: i16) -> i16 {
-    let highest = match api {
-        ApiKey::ListOffsets => 10,              // 11 only allows one more timestamp (KIP-1023)
-        ApiKey::ApiVersions => 4,               // the response; the request is our own (KIP-1242)
-        ApiKey::DeleteGroups => 2,              // the request; the response is our own
-        ApiKey::DescribeLogDirs => 4,           // the request; the response is our own
-        ApiKey::WriteTxnMarkers => 1,           // the response; the request is our own
-        ApiKey::ShareFetch => 1,                // the response, when a client decodes it
-        ApiKey::DescribeShareGroupOffsets => 0, // the request; the response is our own
-        _ => i16::MAX,
-    };
-    version.min(highest)
 }
 
 macro_rules! messages {
@@ -140,7 +124,7 @@ macro_rules! forms {
 // Each request and its response. `(converted)` marks a message with a different form in old versions, which is
 // converted in `request_forms` or `response_forms`. `unthrottled` marks a response without a throttle time.
 //
-// An API that is missing here has its own file in this folder, because the crate lacks its newest version. The broker
+// An API that is missing here has its own file in this folder, with types of our own. The broker
 // encodes Fetch responses as `FetchReply`; the type of the crate is here for clients.
 messages! {
     Produce ProduceRequest ProduceResponse;
@@ -201,12 +185,11 @@ messages! {
     DescribeDelegationToken DescribeDelegationTokenRequest DescribeDelegationTokenResponse(converted);
     DescribeClientQuotas DescribeClientQuotasRequest DescribeClientQuotasResponse;
     AlterClientQuotas AlterClientQuotasRequest AlterClientQuotasResponse;
-}
-
-// The request types of these APIs are defined in separate files in this directory.
-responses! {
-    OffsetCommit OffsetCommitResponse;
-    OffsetFetch OffsetFetchResponse(converted);
-    ApiVersions ApiVersionsResponse;
-    WriteTxnMarkers WriteTxnMarkersResponse unthrottled;
+    OffsetCommit OffsetCommitRequest OffsetCommitResponse;
+    OffsetFetch OffsetFetchRequest(converted) OffsetFetchResponse(converted);
+    ApiVersions ApiVersionsRequest ApiVersionsResponse;
+    WriteTxnMarkers WriteTxnMarkersRequest WriteTxnMarkersResponse unthrottled;
+    DeleteGroups DeleteGroupsRequest DeleteGroupsResponse;
+    DescribeLogDirs DescribeLogDirsRequest DescribeLogDirsResponse;
+    ShareAcknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse;
 }

@@ -1,4 +1,4 @@
-//! ShareFetch (KIP-932). Version 2, which `kafka-protocol` lacks, can make `max_records` a strict limit (KIP-1206), and
+//! ShareFetch (KIP-932). Version 2 can make `max_records` a strict limit (KIP-1206), and
 //! can renew locks (KIP-1222). The response refers to large records without a copy, as [`FetchReply`](super::FetchReply)
 //! does.
 

@@ -1,5 +1,5 @@
-//! The response of DescribeShareGroupOffsets, whose version 1 `kafka-protocol` lacks. That version has the lag of a
-//! share group (KIP-1226).
+//! The response of DescribeShareGroupOffsets, with Tidelog's own figures and locks. Version 1 has the lag of a share
+//! group (KIP-1226).
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::DescribeShareGroupOffsetsRequest;

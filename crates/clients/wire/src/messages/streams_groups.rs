@@ -1,4 +1,4 @@
-//! The Kafka Streams group messages (KIP-1071), which `kafka-protocol` lacks. Fields are in wire order. `= 1..` marks a
+//! The Kafka Streams group messages (KIP-1071). Fields are in wire order. `= 1..` marks a
 //! field that exists from version 1.
 
 use bytes::{Bytes, BytesMut};

@@ -1,37 +1,26 @@
-//! TxnOffsetCommit, whose version 6 `kafka-protocol` lacks. That version identifies topics by id instead of by name
-//! (KIP-1319). The per-topic structs are the same as in OffsetCommit.
+//! TxnOffsetCommit with the per-topic structs of OffsetCommit, so that one handler serves both.
 
 use std::collections::BTreeMap;
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequestPartition as OldPartition, TxnOffsetCommitRequestTopic as OldTopic,
+    TxnOffsetCommitRequestPartition as WirePartition, TxnOffsetCommitRequestTopic as WireTopic,
 };
 use kafka_protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition as OldResult, TxnOffsetCommitResponseTopic as OldResultTopic,
+    TxnOffsetCommitResponsePartition as WireResult, TxnOffsetCommitResponseTopic as WireResultTopic,
 };
 use kafka_protocol::messages::{
-    GroupId, ProducerId, TransactionalId, TxnOffsetCommitRequest as OldRequest, TxnOffsetCommitResponse as OldResponse,
+    GroupId, ProducerId, TransactionalId, TxnOffsetCommitRequest as WireRequest,
+    TxnOffsetCommitResponse as WireResponse,
 };
-use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use kafka_protocol::protocol::StrBytes;
 
 use super::by_crate::{decode, write};
-use super::offsets::{read_commit_topic, write_commit_topic};
 use super::{Request, Response};
-use crate::error::unencodable;
 use crate::pieces::Pieces;
-use crate::primitive::{
-    get_compact_array, get_compact_string, get_tags, put_compact_count, put_compact_string, put_tags,
-};
-use crate::{ApiKey, Fault, Malformed, Unencodable};
-
-/// The highest version that the crate supports. Up to it, requests identify topics by name, and later by id.
-const BY_NAME: i16 = 5;
-
-/// The OffsetCommit version whose response has the same topic layout. The crate encodes the topics as that version.
-const LIKE_OFFSET_COMMIT: i16 = 10;
+use crate::{ApiKey, Malformed, Unencodable};
 
 /// Commits the offsets of a group in a transaction.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -69,22 +58,13 @@ impl Request for TxnOffsetCommitRequest {
     const API: ApiKey = ApiKey::TxnOffsetCommit;
     type Response = TxnOffsetCommitResponse;
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
-        if version <= BY_NAME {
-            return decode(Self::API, body, version).map(from_old);
-        }
-        read_request(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
+        decode(Self::API, body, version).map(from_wire)
     }
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
-        if version <= BY_NAME {
-            return write(Self::API, &to_old(self), out, version);
-        }
-        write_request(out, self).map_err(|reason| unencodable(Self::API, version, reason))
+        write(Self::API, &to_wire(self), out, version)
     }
     fn read_response(body: &mut Bytes, version: i16) -> Result<TxnOffsetCommitResponse, Malformed> {
-        if version <= BY_NAME {
-            return decode(Self::API, body, version).map(response_from_old);
-        }
-        read_response(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
+        decode(Self::API, body, version).map(response_from_wire)
     }
 }
 
@@ -98,140 +78,94 @@ impl Response for TxnOffsetCommitResponse {
         Some(&mut self.throttle_time_ms)
     }
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
-        if version <= BY_NAME {
-            return write(Self::API, &response_to_old(self), out.fields(), version);
-        }
-        write_response(out.fields(), self).map_err(|reason| unencodable(Self::API, version, reason))
+        write(Self::API, &response_to_wire(self), out.fields(), version)
     }
 }
 
-fn from_old(old: OldRequest) -> TxnOffsetCommitRequest {
-    let partition = |old: OldPartition| {
+fn from_wire(wire: WireRequest) -> TxnOffsetCommitRequest {
+    let partition = |wire: WirePartition| {
         OffsetCommitRequestPartition::default()
-            .with_partition_index(old.partition_index)
-            .with_committed_offset(old.committed_offset)
-            .with_committed_leader_epoch(old.committed_leader_epoch)
-            .with_committed_metadata(old.committed_metadata)
-            .with_unknown_tagged_fields(old.unknown_tagged_fields)
+            .with_partition_index(wire.partition_index)
+            .with_committed_offset(wire.committed_offset)
+            .with_committed_leader_epoch(wire.committed_leader_epoch)
+            .with_committed_metadata(wire.committed_metadata)
+            .with_unknown_tagged_fields(wire.unknown_tagged_fields)
     };
-    let topic = |old: OldTopic| {
+    let topic = |wire: WireTopic| {
         OffsetCommitRequestTopic::default()
-            .with_name(old.name)
-            .with_partitions(old.partitions.into_iter().map(partition).collect())
-            .with_unknown_tagged_fields(old.unknown_tagged_fields)
+            .with_name(wire.name)
+            .with_topic_id(wire.topic_id)
+            .with_partitions(wire.partitions.into_iter().map(partition).collect())
+            .with_unknown_tagged_fields(wire.unknown_tagged_fields)
     };
     TxnOffsetCommitRequest {
-        transactional_id: old.transactional_id,
-        group_id: old.group_id,
-        producer_id: old.producer_id,
-        producer_epoch: old.producer_epoch,
-        generation_id: old.generation_id,
-        member_id: old.member_id,
-        group_instance_id: old.group_instance_id,
-        topics: old.topics.into_iter().map(topic).collect(),
-        unknown_tagged_fields: old.unknown_tagged_fields,
+        transactional_id: wire.transactional_id,
+        group_id: wire.group_id,
+        producer_id: wire.producer_id,
+        producer_epoch: wire.producer_epoch,
+        generation_id: wire.generation_id_or_member_epoch,
+        member_id: wire.member_id,
+        group_instance_id: wire.group_instance_id,
+        topics: wire.topics.into_iter().map(topic).collect(),
+        unknown_tagged_fields: wire.unknown_tagged_fields,
     }
 }
 
-fn to_old(new: &TxnOffsetCommitRequest) -> OldRequest {
-    let partition = |new: &OffsetCommitRequestPartition| {
-        OldPartition::default()
-            .with_partition_index(new.partition_index)
-            .with_committed_offset(new.committed_offset)
-            .with_committed_leader_epoch(new.committed_leader_epoch)
-            .with_committed_metadata(new.committed_metadata.clone())
-            .with_unknown_tagged_fields(new.unknown_tagged_fields.clone())
+fn to_wire(own: &TxnOffsetCommitRequest) -> WireRequest {
+    let partition = |own: &OffsetCommitRequestPartition| {
+        WirePartition::default()
+            .with_partition_index(own.partition_index)
+            .with_committed_offset(own.committed_offset)
+            .with_committed_leader_epoch(own.committed_leader_epoch)
+            .with_committed_metadata(own.committed_metadata.clone())
+            .with_unknown_tagged_fields(own.unknown_tagged_fields.clone())
     };
-    let topic = |new: &OffsetCommitRequestTopic| {
-        OldTopic::default()
-            .with_name(new.name.clone())
-            .with_partitions(new.partitions.iter().map(partition).collect())
-            .with_unknown_tagged_fields(new.unknown_tagged_fields.clone())
+    let topic = |own: &OffsetCommitRequestTopic| {
+        WireTopic::default()
+            .with_name(own.name.clone())
+            .with_topic_id(own.topic_id)
+            .with_partitions(own.partitions.iter().map(partition).collect())
+            .with_unknown_tagged_fields(own.unknown_tagged_fields.clone())
     };
-    OldRequest::default()
-        .with_transactional_id(new.transactional_id.clone())
-        .with_group_id(new.group_id.clone())
-        .with_producer_id(new.producer_id)
-        .with_producer_epoch(new.producer_epoch)
-        .with_generation_id(new.generation_id)
-        .with_member_id(new.member_id.clone())
-        .with_group_instance_id(new.group_instance_id.clone())
-        .with_topics(new.topics.iter().map(topic).collect())
-        .with_unknown_tagged_fields(new.unknown_tagged_fields.clone())
+    WireRequest::default()
+        .with_transactional_id(own.transactional_id.clone())
+        .with_group_id(own.group_id.clone())
+        .with_producer_id(own.producer_id)
+        .with_producer_epoch(own.producer_epoch)
+        .with_generation_id_or_member_epoch(own.generation_id)
+        .with_member_id(own.member_id.clone())
+        .with_group_instance_id(own.group_instance_id.clone())
+        .with_topics(own.topics.iter().map(topic).collect())
+        .with_unknown_tagged_fields(own.unknown_tagged_fields.clone())
 }
 
-fn response_from_old(old: OldResponse) -> TxnOffsetCommitResponse {
-    let partition = |old: OldResult| {
+fn response_from_wire(wire: WireResponse) -> TxnOffsetCommitResponse {
+    let partition = |wire: WireResult| {
         OffsetCommitResponsePartition::default()
-            .with_partition_index(old.partition_index)
-            .with_error_code(old.error_code)
+            .with_partition_index(wire.partition_index)
+            .with_error_code(wire.error_code)
     };
-    let topic = |old: OldResultTopic| {
-        let partitions = old.partitions.into_iter().map(partition).collect();
-        OffsetCommitResponseTopic::default().with_name(old.name).with_partitions(partitions)
+    let topic = |wire: WireResultTopic| {
+        let partitions = wire.partitions.into_iter().map(partition).collect();
+        OffsetCommitResponseTopic::default()
+            .with_name(wire.name)
+            .with_topic_id(wire.topic_id)
+            .with_partitions(partitions)
     };
     TxnOffsetCommitResponse {
-        throttle_time_ms: old.throttle_time_ms,
-        topics: old.topics.into_iter().map(topic).collect(),
+        throttle_time_ms: wire.throttle_time_ms,
+        topics: wire.topics.into_iter().map(topic).collect(),
     }
 }
 
-fn response_to_old(new: &TxnOffsetCommitResponse) -> OldResponse {
-    let partition = |new: &OffsetCommitResponsePartition| {
-        OldResult::default().with_partition_index(new.partition_index).with_error_code(new.error_code)
+fn response_to_wire(own: &TxnOffsetCommitResponse) -> WireResponse {
+    let partition = |own: &OffsetCommitResponsePartition| {
+        WireResult::default().with_partition_index(own.partition_index).with_error_code(own.error_code)
     };
-    let topic = |new: &OffsetCommitResponseTopic| {
-        let partitions = new.partitions.iter().map(partition).collect();
-        OldResultTopic::default().with_name(new.name.clone()).with_partitions(partitions)
+    let topic = |own: &OffsetCommitResponseTopic| {
+        let partitions = own.partitions.iter().map(partition).collect();
+        WireResultTopic::default().with_name(own.name.clone()).with_topic_id(own.topic_id).with_partitions(partitions)
     };
-    let topics = new.topics.iter().map(topic).collect();
-    OldResponse::default().with_throttle_time_ms(new.throttle_time_ms).with_topics(topics)
-}
-
-fn read_request(body: &mut Bytes) -> Result<TxnOffsetCommitRequest, String> {
-    Ok(TxnOffsetCommitRequest {
-        transactional_id: get_compact_string(body)?.ok_or(Fault::Null)?.into(),
-        group_id: get_compact_string(body)?.ok_or(Fault::Null)?.into(),
-        producer_id: ProducerId(body.try_get_i64().map_err(|_| Fault::Truncated)?),
-        producer_epoch: body.try_get_i16().map_err(|_| Fault::Truncated)?,
-        generation_id: body.try_get_i32().map_err(|_| Fault::Truncated)?,
-        member_id: get_compact_string(body)?.ok_or(Fault::Null)?,
-        group_instance_id: get_compact_string(body)?,
-        topics: get_compact_array(body, read_commit_topic)?.ok_or(Fault::Null)?,
-        unknown_tagged_fields: get_tags(body)?,
-    })
-}
-
-fn write_request(out: &mut BytesMut, request: &TxnOffsetCommitRequest) -> Result<(), String> {
-    put_compact_string(out, Some(&request.transactional_id));
-    put_compact_string(out, Some(&request.group_id));
-    out.put_i64(request.producer_id.0);
-    out.put_i16(request.producer_epoch);
-    out.put_i32(request.generation_id);
-    put_compact_string(out, Some(&request.member_id));
-    put_compact_string(out, request.group_instance_id.as_deref());
-    put_compact_count(out, Some(request.topics.len()));
-    request.topics.iter().try_for_each(|topic| write_commit_topic(out, topic))?;
-    put_tags(out, &request.unknown_tagged_fields);
-    Ok(())
-}
-
-fn read_response(body: &mut Bytes) -> Result<TxnOffsetCommitResponse, String> {
-    let throttle_time_ms = body.try_get_i32().map_err(|_| Fault::Truncated)?;
-    let topic = |body: &mut Bytes| {
-        OffsetCommitResponseTopic::decode(body, LIKE_OFFSET_COMMIT).map_err(|error| error.to_string())
-    };
-    let topics = get_compact_array(body, topic)?.ok_or(Fault::Null)?;
-    get_tags(body)?;
-    Ok(TxnOffsetCommitResponse { throttle_time_ms, topics })
-}
-
-fn write_response(out: &mut BytesMut, response: &TxnOffsetCommitResponse) -> Result<(), String> {
-    out.put_i32(response.throttle_time_ms);
-    put_compact_count(out, Some(response.topics.len()));
-    for topic in &response.topics {
-        topic.encode(out, LIKE_OFFSET_COMMIT).map_err(|error| error.to_string())?;
-    }
-    put_tags(out, &Default::default());
-    Ok(())
+    let topics = own.topics.iter().map(topic).collect();
+    WireResponse::default().with_throttle_time_ms(own.throttle_time_ms).with_topics(topics)
 }

@@ -70,7 +70,7 @@ impl Switchboard {
 
     fn loses_an_answer(&self) -> bool {
         let less = |left: u64| left.checked_sub(1);
-        self.answers_to_lose.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
+        self.answers_to_lose.try_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
     }
 }
 

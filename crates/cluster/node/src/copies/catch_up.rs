@@ -4,7 +4,6 @@
 //!
 //! Both brokers limit the rate, unless the copy [is urgent](is_urgent).
 
-use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Weak};
@@ -79,7 +78,7 @@ impl CatchUp for PeerCatchUp {
             let fetched = tokio::select! {
                 biased;
                 fetched = shard.fetch_offered(index, offer, &leader, disk_space, is_needed) => fetched,
-                never = leader.watch_urgency() => match never {},
+                never = leader.watch_urgency() => never,
             };
             match &fetched {
                 Ok(_) => leader.links.copies.succeeded(group),
@@ -117,7 +116,7 @@ struct Leader {
 
 impl Leader {
     /// Keeps [`Progress::is_urgent`] up to date.
-    async fn watch_urgency(&self) -> Infallible {
+    async fn watch_urgency(&self) -> ! {
         loop {
             let reports = self.links.ask_of(self.broker, kinds::REPORT, &[self.group]).await;
             self.progress.lock().is_urgent = is_urgent(reports.first().map(|(_, report)| report));

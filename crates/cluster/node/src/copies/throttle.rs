@@ -1,6 +1,5 @@
 //! Rate limits for copying data between brokers.
 
-use std::convert::Infallible;
 use std::sync::MutexGuard;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -44,7 +43,7 @@ impl Throttle {
 
     /// Waits for the time that this many bytes take at the current rate, after those of earlier callers.
     pub(crate) async fn spend(&self, bytes: usize) {
-        let rate = || Ok::<_, Infallible>(Some(self.bytes_per_second.load(Ordering::Relaxed)));
+        let rate = || Ok::<_, !>(Some(self.bytes_per_second.load(Ordering::Relaxed)));
         let Ok(()) = self.meter.spend(bytes, rate).await;
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn cache_id(disk: &dyn Disk, config: &BrokerConfig, boot: &str) -> io
         let Some(Status { inode, changed, .. }) = disk.status(path)? else { continue };
         let Some(mount) = disk.mount_id(path).filter(|_| !boot.is_empty()) else { return Ok(String::new()) };
         // A lock file is never changed, unlike the journal's folder.
-        let changed = Some(changed).filter(|_| *path != journal);
+        let changed = (*path != journal).then_some(changed);
         id += &format!("\n{mount} {inode:?} {changed:?}");
     }
     Ok(id)

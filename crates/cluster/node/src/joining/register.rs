@@ -5,7 +5,6 @@
 //!
 //! A broker that was removed before its start joins again. A process that has been a member never does.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -62,13 +61,13 @@ pub(crate) async fn register(
         tokio::select! {
             biased;
             known = until_known(controller, &registration, version) => known,
-            never = watch_for_removal(links, registration.id) => match never {},
+            never = watch_for_removal(links, registration.id) => never,
         }
     };
     tokio::select! {
         biased;
         registered = registered => registered?,
-        never = discover_brokers(links, peers, config, &failures) => match never {},
+        never = discover_brokers(links, peers, config, &failures) => never,
     }
     // The registration in the image may date from an earlier run. The image may then be stale, and lack the revocation
     // of permissions while this broker was down.
@@ -80,7 +79,7 @@ pub(crate) async fn register(
             refreshed = controller.refresh() => if let Err(err) = refreshed {
                 tracing::warn!(%err, "this broker can't reach the controller, and starts with the ACLs that it knows");
             },
-            (never, ()) = rejoin => match never {},
+            (never, ()) = rejoin => never,
         }
     }
     Ok(())
@@ -99,17 +98,17 @@ async fn until_known(controller: &Controller, registration: &Registration, versi
 }
 
 /// Notices it if this broker is removed before its image has its registration.
-async fn watch_for_removal(links: &Arc<Links>, id: BrokerId) -> Infallible {
+async fn watch_for_removal(links: &Arc<Links>, id: BrokerId) -> ! {
     loop {
         sleep(REMOVAL_CHECK_INTERVAL).await;
         if is_listed(links, id).await == Some(false) {
-            return stay_removed().await;
+            stay_removed().await;
         }
     }
 }
 
 /// Waits for the operator, because a supervisor would restart a broker that exits, and it would join again.
-async fn stay_removed() -> Infallible {
+async fn stay_removed() -> ! {
     tracing::warn!("{}; {}", REMOVAL.0, REMOVAL.1);
     std::future::pending().await
 }
@@ -141,7 +140,7 @@ async fn register_among_others(
             }
             Some(_) => match try_register(controller, bootstrap, registration).await {
                 Ok(version) => return Ok(version),
-                Err(err) if is_removal(&err) => match stay_removed().await {},
+                Err(err) if is_removal(&err) => stay_removed().await,
                 Err(err) => (err.to_string(), REFUSED_BACKOFF),
             },
             None => (format!("the controller has no leader yet{}{LOST_DISKS}", *failures.borrow()), LEADER_BACKOFF),
@@ -251,7 +250,7 @@ pub(crate) async fn discover_brokers(
     peers: &Peers,
     config: &BrokerConfig,
     failures: &watch::Sender<String>,
-) -> Infallible {
+) -> ! {
     let cluster = config.cluster_config();
     let listed = cluster.into_iter().flat_map(|cluster| cluster.join.iter().chain(cluster.nodes.values()));
     let listed: Vec<HostPort> = listed.cloned().collect();

@@ -96,7 +96,7 @@ pub(crate) fn encode_groups(groups: &[RaftGroupId]) -> Bytes {
 
 /// Decodes the list of groups in a request.
 pub(crate) fn decode_groups(question: &[u8]) -> impl Iterator<Item = RaftGroupId> {
-    question.chunks_exact(4).map(|id| RaftGroupId(u32::from_le_bytes(id.try_into().expect("chunks of four"))))
+    question.as_chunks().0.iter().map(|id| RaftGroupId(u32::from_le_bytes(*id)))
 }
 
 /// Encodes the response: a report on each of these groups that the answering broker leads.

@@ -4,7 +4,6 @@
 //! their usual handshake over that stream. So a relayed connection behaves like a direct one, and all calls between
 //! brokers keep working as long as any path is left.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +40,7 @@ pub(super) struct Route {
 }
 
 /// Connects to broker `id` through relays whenever this broker has no connection to it, but another broker does.
-pub(super) async fn keep(inner: &Arc<Inner>, id: BrokerId) -> Infallible {
+pub(super) async fn keep(inner: &Arc<Inner>, id: BrokerId) -> ! {
     let (mut states, mut topology, mut failures) = (inner.states.subscribe(), inner.topology.subscribe(), 0);
     let is_up = |states: &States| states.get(&id).is_some_and(PeerState::is_up);
     loop {

@@ -42,6 +42,7 @@ impl CertificateChain {
 impl Ends {
     /// # Errors
     /// If other brokers, which trust the same CAs, would reject this broker's certificate.
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
     pub(super) fn of(of: &Credentials, clock: &Arc<dyn Clock>, checks_names: bool) -> Result<Ends, TlsError> {
         let (chain, key) = (of.chain.certificates()?, of.key.private_key()?);
         let roots = Arc::new(authorities(&of.trusted)?);

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use journal::EntryId;
 use openraft::ChangeMembers;
+use openraft::error::ChangeMembershipError::UncommittedLeaderLog;
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -161,7 +162,18 @@ async fn change(raft: &Raft, shared: &SharedMember, step: Step) -> Result<(), Ch
     let group = shared.group;
     tracing::info!("raft group {group} changes its members: {step:?}");
     let keeps_removed_voters = true; // as learners, until the step `RemoveNodes`
-    match timeout(STEP_TIMEOUT, raft.change_membership(step, keeps_removed_voters)).await {
+    let changed = async {
+        loop {
+            match raft.change_membership(step.clone(), keeps_removed_voters).await {
+                // A new leader must first commit an entry of its own.
+                Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(UncommittedLeaderLog(_)))) => {
+                    sleep(POLL_INTERVAL).await;
+                }
+                result => return result,
+            }
+        }
+    };
+    match timeout(STEP_TIMEOUT, changed).await {
         Err(_) => Err(ChangeError::TimedOut { group }),
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => retry_or_fail(shared, error),

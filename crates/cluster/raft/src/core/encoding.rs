@@ -88,7 +88,7 @@ fn put_membership(bytes: &mut BytesMut, membership: &Membership) {
     for voters in membership.get_joint_config() {
         put_voters(bytes, voters);
     }
-    put_voters(bytes, &membership.learner_ids().collect());
+    put_voters(bytes, &membership.non_write_voter_ids().collect());
 }
 
 fn get_membership(bytes: &mut &[u8]) -> Option<Membership> {

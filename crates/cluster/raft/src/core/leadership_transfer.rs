@@ -62,8 +62,9 @@ async fn step_down_after(time_limit: Duration, raft: Raft, term: u64, successor:
     sleep(time_limit).await;
     let last_log_id = raft.data_metrics().borrow_watched().last_log;
     let vote = messages::vote(TermVote { term: term + 1, candidate: successor, elected: false });
+    let leadership_transfer_from = Some(raft.server_metrics().borrow_watched().vote);
     // openraft rejects this after any other vote, and checks the successor's log when that asks for the vote.
-    raft.vote(VoteRequest { vote, last_log_id, leadership_transfer: true }).await.ok();
+    raft.vote(VoteRequest { vote, last_log_id, leadership_transfer_from }).await.ok();
 }
 
 /// Finds a voter that responds and has nearly all entries. Returns that voter and the current term.
@@ -131,7 +132,7 @@ pub(crate) fn members(raft: &Raft) -> Members {
     let membership = now.membership();
     Members {
         voters: membership.get_joint_config().clone(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
         committed: now.log_id() == committed.log_id(),
     }
 }

@@ -118,12 +118,12 @@ pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: Elec
 
 /// Answers a request for a vote.
 pub(super) async fn vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Result<Reply, Failure> {
+    // This comes first, since no heartbeat may be answered between the check of the lease and the vote.
+    let own = raft.with_raft_state(|state| *state.vote_ref()).await?;
     if !may_vote(raft, shared, &candidacy).await {
         return Ok(reply(raft, shared, false));
     }
-    // The flag makes openraft skip its own check of the lease.
-    let request = messages::vote_request(ElectionRequest { transferred: true, ..candidacy });
-    Ok(messages::vote_reply(&raft.vote(request).await?))
+    Ok(messages::vote_reply(&raft.vote(messages::vote_request(candidacy, own)).await?))
 }
 
 /// Returns true if no leader relies on a lease from this member. The leader itself may get the vote, since a leader never

@@ -25,6 +25,9 @@ use super::types::{Candidate, LogEntry, LogId, Payload, Types, Vote, entry_id, l
 /// run after each piece, which takes some milliseconds to apply.
 pub(super) const READ_BYTES: usize = 1024 * 1024;
 
+/// The maximum size of an entry that stays in memory while it waits to be applied.
+const MAX_WAITING_ENTRY_BYTES: usize = 16 * 1024;
+
 /// A cheap handle on the group's part of the journal. openraft has one for the log, and one in each task that reads the
 /// log.
 #[derive(Clone)]
@@ -111,14 +114,21 @@ impl RaftLogReader<Types> for LogStore {
         }
     }
 
-    /// Streams the entries that are to be applied. They are read piece by piece, so that memory is bounded in bytes for
-    /// any range.
+    /// Streams the entries that are to be applied. openraft collects a thousand or more of them in advance. So they are read
+    /// piece by piece, and large ones are left in the journal until their turn.
     async fn entries_stream<B>(&mut self, range: B) -> impl Stream<Item = io::Result<LogEntry>> + Send
     where
         B: RangeBounds<u64> + Clone + Debug + Send,
     {
         let pieces = Pieces { store: self.clone(), rest: self.bounds(range), piece: Vec::new().into_iter() };
-        futures::stream::unfold(pieces, async |mut pieces| Some((pieces.next().await?, pieces)))
+        let shrink = |entry: LogEntry| match entry.memory_bytes() {
+            ..=MAX_WAITING_ENTRY_BYTES => entry,
+            _ => LogEntry { payload: Payload::Stored, ..entry },
+        };
+        futures::stream::unfold(
+            pieces,
+            move |mut pieces| async move { Some((pieces.next().await?.map(shrink), pieces)) },
+        )
     }
 
     /// Streams the entries that are to be replicated, piece by piece as above. The stream ends when `leader` no longer
@@ -280,6 +290,7 @@ pub(super) fn next_index(entries: &[LogEntry]) -> u64 {
 
 pub(super) fn to_journal(entry: LogEntry) -> Entry {
     let (kind, payload) = match entry.payload {
+        Payload::Stored => unreachable!("only entries that are to be applied lose their bytes"),
         Payload::Blank => (Entry::BLANK, Bytes::new()),
         Payload::Proposed(bytes) => (Entry::NORMAL, bytes),
         Payload::Membership(membership) => (Entry::MEMBERSHIP, encode_membership(&membership)),

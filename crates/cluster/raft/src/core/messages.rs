@@ -6,7 +6,9 @@
 use std::io;
 
 use journal::EntryId;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
 
 use super::SharedMember;
 use super::log_store::{from_journal, to_journal};
@@ -25,7 +27,7 @@ pub(super) fn election_request(request: &VoteRequest<Types>) -> ElectionRequest 
     ElectionRequest {
         term_vote: term_vote(&request.vote),
         last: request.last_log_id.map(entry_id),
-        transferred: request.leadership_transfer,
+        transferred: request.leadership_transfer_from.is_some(),
     }
 }
 
@@ -35,11 +37,12 @@ pub(super) fn comparable(last: EntryId) -> EntryId {
     if last.index == 0 { EntryId { node: i32::MAX, ..last } } else { last }
 }
 
-pub(super) fn vote_request(request: ElectionRequest) -> VoteRequest<Types> {
+/// With `own`, the voter's current vote, the request counts as a leadership transfer. openraft then skips its check of the lease.
+pub(super) fn vote_request(request: ElectionRequest, own: Vote) -> VoteRequest<Types> {
     VoteRequest {
         vote: vote(request.term_vote),
         last_log_id: request.last.map(comparable).map(log_id),
-        leadership_transfer: request.transferred,
+        leadership_transfer_from: Some(own),
     }
 }
 
@@ -82,12 +85,11 @@ pub(super) fn append_request(append: Append) -> io::Result<AppendEntriesRequest<
     })
 }
 
-pub(super) fn append_reply(response: &AppendEntriesResponse<Types>) -> Reply {
-    Reply::Append(match response {
-        AppendEntriesResponse::Success => Appended::All,
-        AppendEntriesResponse::PartialSuccess(last) => Appended::UpTo(last.map(entry_id)),
-        AppendEntriesResponse::Conflict => Appended::Conflict,
-        AppendEntriesResponse::HigherVote(vote) => Appended::Superseded(term_vote(vote)),
+pub(super) fn append_reply(result: &AppendResult<Types>) -> Reply {
+    Reply::Append(match result {
+        Ok(_) => Appended::All,
+        Err(AppendError::Conflict { .. }) => Appended::Conflict,
+        Err(AppendError::HigherVote(vote)) => Appended::Superseded(term_vote(vote)),
     })
 }
 
@@ -96,15 +98,6 @@ pub(super) fn appended(reply: Reply) -> Option<Appended> {
     match reply {
         Reply::Append(appended) => Some(appended),
         _ => None,
-    }
-}
-
-pub(super) fn append_response(appended: Appended) -> AppendEntriesResponse<Types> {
-    match appended {
-        Appended::All => AppendEntriesResponse::Success,
-        Appended::UpTo(last) => AppendEntriesResponse::PartialSuccess(last.map(log_id)),
-        Appended::Conflict => AppendEntriesResponse::Conflict,
-        Appended::Superseded(term_vote) => AppendEntriesResponse::HigherVote(vote(term_vote)),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -9,8 +10,7 @@ use futures::{Stream, StreamExt};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 
@@ -35,23 +35,24 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, target: MemberId, (): &()) -> Peer {
         Peer::new(target, self.shared.clone())
     }
+
+    /// openraft sends no heartbeat while the last one is unanswered, and a member that is busy needs them to renew its lease.
+    /// With this timeout, a leader whose heartbeats take 250 ms or more keeps losing its lease. That is why the documentation
+    /// requires round trips of at most 200 ms.
+    async fn new_heartbeat_client(&mut self, target: MemberId, (): &()) -> Peer {
+        Peer::new(target, self.shared.clone()).with_timeout(Duration::from_millis(self.shared.timings.election_min_ms))
+    }
 }
 
 impl RaftNetworkV2<Types> for Peer {
     type SnapshotData = Offer;
 
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<Types>,
-        _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    async fn append_entries(&mut self, request: AppendEntriesRequest<Types>, _: RPCOption) -> pipeline::AppendAnswer {
+        let (previous, last) = pipeline::bounds(&request);
         let appended = self.append(messages::append(request, &self.shared)).await?;
-        Ok(messages::append_response(appended))
+        pipeline::answer(appended, previous, last)
     }
 
-    /// Opens a stream of appends. Opening never fails, because openraft's backoff after a failure is part of
-    /// `requests`: it delays the first request of the next stream. An error returned from here would bypass the
-    /// backoff, and openraft would retry immediately.
     fn stream_append<'s, S>(&'s mut self, requests: S, _: RPCOption) -> Streaming<'s>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use journal::EntryId;
 use openraft::AnyError;
@@ -23,11 +24,17 @@ pub(crate) struct Peer {
     pub(super) shared: Arc<SharedMember>,
     /// True once the member is known to lack entries of earlier terms.
     is_behind: AtomicBool,
+    /// A limit for each call that is shorter than the transport's.
+    timeout: Option<Duration>,
 }
 
 impl Peer {
     pub(super) fn new(target: MemberId, shared: Arc<SharedMember>) -> Self {
-        Peer { target, shared, is_behind: AtomicBool::new(false) }
+        Peer { target, shared, is_behind: AtomicBool::new(false), timeout: None }
+    }
+
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
+        Peer { timeout: Some(timeout), ..self }
     }
 
     /// Sends a request and reads the reply. Any failure is reported as "unreachable", so that openraft waits before the
@@ -37,12 +44,19 @@ impl Peer {
         request: Request,
         read: impl FnOnce(Reply) -> Option<T>,
     ) -> impl Future<Output = Result<T, RPCError<Types>>> {
-        let target = self.target;
+        let Peer { target, timeout, .. } = *self;
         let call =
             self.shared.check_not_hung().map(|()| self.shared.transport.call(self.shared.group, target, request));
         async move {
             let unreachable = |reason: String| RPCError::Unreachable(Unreachable::new(&AnyError::error(reason)));
-            let reply = call.map_err(unreachable)?.await.map_err(|error| unreachable(error.to_string()))?;
+            let call = call.map_err(unreachable)?;
+            let reply = match timeout {
+                Some(limit) => {
+                    tokio::time::timeout(limit, call).await.map_err(|error| unreachable(error.to_string()))?
+                }
+                None => call.await,
+            };
+            let reply = reply.map_err(|error| unreachable(error.to_string()))?;
             read(reply).ok_or_else(|| unreachable(format!("voter {target} sent an unexpected response")))
         }
     }

@@ -10,7 +10,7 @@ use futures::{FutureExt, Stream, StreamExt};
 use openraft::AnyError;
 use openraft::LogIdOptionExt;
 use openraft::errors::{RPCError, Unreachable};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::log_store::READ_BYTES;
@@ -31,7 +31,7 @@ const COMMIT_DELAY: Duration = Duration::from_millis(1);
 
 type Appending = AppendEntriesRequest<Types>;
 /// A member's answer to one append.
-pub(super) type AppendAnswer = Result<StreamAppendResult<Types>, RPCError<Types>>;
+pub(super) type AppendAnswer = Result<AppendResult<Types>, RPCError<Types>>;
 
 /// Sends the appends that openraft requests, within the limits above, and returns the responses in the same order. The
 /// stream ends after the first answer that is not a full success.
@@ -125,7 +125,7 @@ where
                 self.acknowledged = self.acknowledged.max(last);
                 Ok(Ok(last))
             }
-            Ok(Err(StreamAppendError::Conflict(previous))) if Some(previous) <= self.acknowledged => {
+            Ok(Err(AppendError::Conflict { log_id: previous, .. })) if Some(previous) <= self.acknowledged => {
                 let what = AnyError::error("an append came before the one that it follows");
                 Err(RPCError::Unreachable(Unreachable::new(&what)))
             }
@@ -144,8 +144,7 @@ where
     }
 
     fn send(&mut self, request: Appending) {
-        let previous = request.prev_log_id;
-        let last = request.entries.last().map_or(previous, |entry| Some(entry.id));
+        let (previous, last) = bounds(&request);
         let append = messages::append(request, &self.peer.shared);
         let (bytes, call) = match self.peer.probably_stored(&append) {
             // This takes two calls. It counts as a full window, so that no later append overtakes the second one.
@@ -158,7 +157,7 @@ where
         self.bytes += bytes;
         self.calls.push_back(Box::pin(async move {
             let sent = match call.await {
-                Ok(appended) => answer(appended, previous, last),
+                Ok(appended) => Sent { answer: answer(appended, previous, last), go_on: appended == Appended::All },
                 Err(error) => Sent { answer: Err(error), go_on: false },
             };
             (bytes, sent)
@@ -166,17 +165,21 @@ where
     }
 }
 
+/// Returns the entry before an append, and its last one.
+pub(super) fn bounds(request: &Appending) -> (Option<LogId>, Option<LogId>) {
+    (request.prev_log_id, request.entries.last().map_or(request.prev_log_id, |entry| Some(entry.id)))
+}
+
 /// Translates a member's answer to an append with the entries after `previous`, up to `last`.
-fn answer(appended: Appended, previous: Option<LogId>, last: Option<LogId>) -> Sent {
-    let stop = |answer| Sent { answer, go_on: false };
+pub(super) fn answer(appended: Appended, previous: Option<LogId>, last: Option<LogId>) -> AppendAnswer {
     match (appended, previous) {
-        (Appended::All, _) => Sent { answer: Ok(Ok(last)), go_on: true },
-        (Appended::UpTo(id), _) => stop(Ok(Ok(id.map(log_id)))),
-        (Appended::Conflict, Some(previous)) => stop(Ok(Err(StreamAppendError::Conflict(previous)))),
-        (Appended::Superseded(term_vote), _) => stop(Ok(Err(StreamAppendError::HigherVote(messages::vote(term_vote))))),
+        (Appended::All, _) => Ok(Ok(last)),
+        (Appended::UpTo(id), _) => Ok(Ok(id.map(log_id))),
+        (Appended::Conflict, Some(log_id)) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+        (Appended::Superseded(term_vote), _) => Ok(Err(AppendError::HigherVote(messages::vote(term_vote)))),
         (Appended::Conflict, None) => {
             let what = AnyError::error("it lacks an entry before the first");
-            stop(Err(RPCError::Unreachable(Unreachable::new(&what))))
+            Err(RPCError::Unreachable(Unreachable::new(&what)))
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Resul
         }
         rest.start = next_index(&entries);
     }
-    let (voters, learners) = (newest.get_joint_config().clone(), newest.learner_ids().collect());
+    let (voters, learners) = (newest.get_joint_config().clone(), newest.non_write_voter_ids().collect());
     Ok(Members { voters, learners, committed: false })
 }
 

@@ -20,9 +20,9 @@ use crate::MemberId;
 pub(super) type LogId = openraft::LogId<Term>;
 pub(super) type Vote = openraft::Vote<Candidate>;
 pub(super) type Membership = openraft::Membership<MemberId, ()>;
-pub(super) type StoredMembership = openraft::StoredMembership<Term, MemberId, ()>;
-pub(super) type SnapshotMeta = openraft::SnapshotMeta<Term, MemberId, ()>;
-pub(super) type Snapshot = openraft::Snapshot<Term, MemberId, (), Offer>;
+pub(super) type StoredMembership = openraft::StoredMembership<Term, Membership>;
+pub(super) type SnapshotMeta = openraft::SnapshotMeta<Term, Membership>;
+pub(super) type Snapshot = openraft::Snapshot<Term, Membership, Offer>;
 
 /// The content of an openraft snapshot: the state machine's *offer* (a description of its state, from which another
 /// member can copy that state), or the reason why it made none.
@@ -44,6 +44,8 @@ impl openraft::RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = Candidate;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<MemberId, ()>;
     type Payload = Payload;
     type Entry = LogEntry;
     type AsyncRuntime = Runtime;
@@ -167,10 +169,6 @@ impl RaftEntry for LogEntry {
         (self.id.committed_leader_id(), self.id.index)
     }
 
-    fn set_log_id(&mut self, id: LogId) {
-        self.id = id;
-    }
-
     fn get_membership(&self) -> Option<Membership> {
         self.payload.get_membership()
     }
@@ -191,12 +189,13 @@ pub(crate) enum Payload {
     Proposed(Bytes),
     /// A new membership.
     Membership(Arc<Membership>),
+    /// A committed proposal that waits to be applied, and whose bytes are only in the journal.
+    Stored,
 }
 
 impl RaftPayload for Payload {
     type D = Proposed;
-    type NodeId = MemberId;
-    type Node = ();
+    type Membership = Membership;
 
     fn blank() -> Self {
         Payload::Blank
@@ -213,7 +212,7 @@ impl RaftPayload for Payload {
     fn get_membership(&self) -> Option<Membership> {
         match self {
             Payload::Membership(membership) => Some(Membership::clone(membership)),
-            Payload::Blank | Payload::Proposed(_) => None,
+            Payload::Blank | Payload::Proposed(_) | Payload::Stored => None,
         }
     }
 }
@@ -222,6 +221,7 @@ impl Display for Payload {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Payload::Blank => f.write_str("blank"),
+            Payload::Stored => f.write_str("stored"),
             Payload::Proposed(bytes) => write!(f, "{} bytes", bytes.len()),
             Payload::Membership(membership) => write!(f, "{membership}"),
         }

@@ -22,7 +22,7 @@ use super::erased::ErasedMachine;
 use super::fsm::{CheckpointWaiter, Machine};
 use super::log_store::LogStore;
 use super::network::Network;
-use super::types::{LogId, Types, log_id};
+use super::types::{LogId, log_id};
 use super::{Raft, SharedMember, catch_up, election, followers, is_in_lease, runtime};
 use crate::{Config, MemberId, RaftError, Status, Timings};
 
@@ -36,8 +36,8 @@ const MAX_QUEUED_CALLS: u64 = 1 << 20;
 /// limit bounds the rest of the append.
 const MAX_ENTRIES_PER_APPEND: u64 = 4096;
 
-/// The maximum number of commits that wait for the state machine. A follower that applies slowly then confirms slowly too,
-/// so that it has little left to apply if it is elected.
+/// The maximum number of commits that wait for the state machine, besides the 1,024 entries that openraft reads ahead. A
+/// follower that applies slowly then confirms slowly too, so that it has little left to apply if it is elected.
 const MAX_UNAPPLIED_COMMITS: u64 = 128;
 
 /// The maximum time for the journal to write what an earlier run of the group has queued.
@@ -154,7 +154,6 @@ async fn open(config: &Config, machine: Machine) -> Result<(Raft, bool), RaftErr
     let mut store = machine.log.clone();
     let group = config.group;
     let failed = |error: &dyn std::fmt::Display| RaftError::Storage { group, reason: error.to_string().into() };
-    let fatal = |error: Fatal<Types>| failed(&error);
     check_history(group, store.log(), machine.checkpointed_id())?;
     settle(&mut store).await.map_err(|error| failed(&error))?;
     machine.replay().await.map_err(|error| failed(&error))?;
@@ -163,7 +162,7 @@ async fn open(config: &Config, machine: Machine) -> Result<(Raft, bool), RaftErr
     let network = Network { shared: machine.shared.clone() };
     let settings = openraft_config(group, config.timings).map_err(|reason| RaftError::Config { group, reason })?;
     let runs = machine.runs.clone();
-    let raft = Raft::new(config.me, settings, network, store, machine).await.map_err(fatal)?;
+    let raft = Raft::new(config.me, settings, network, store, machine).await.map_err(|error| failed(&error))?;
     runs.store(true, Ordering::Release);
     Ok((raft, is_new))
 }
@@ -220,17 +219,17 @@ fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft:
         cluster_name: group.to_string(),
         // `election` and `lease` have the timers of elections, and `Watcher::run` triggers the heartbeats.
         enable_tick: false,
+        enable_elect: false,
         enable_heartbeat: false,
         enable_pre_vote: Some(false),
         election_timeout_min: VOTE_TIMEOUT_MS,
         election_timeout_max: VOTE_TIMEOUT_MS + 1,
-        // The timeout of one heartbeat. A leader whose heartbeats take 250 ms or more keeps losing its lease, which is
-        // why the documentation requires round trips of at most 200 ms.
+        // openraft only logs a heartbeat that takes longer. `Network` ends it.
         heartbeat_interval: timings.election_min_ms,
         // A leader that openraft makes step down would not call `SharedMember::end_own_lease`. `change::set_members`
         // transfers its leadership instead.
         removed_leader_step_down: StepDownPolicy::Never,
-        backoff: BACK_OFF.to_owned(),
+        backoff: Some(BACK_OFF.to_owned()),
         // A leader that crashed before flushing its own entries, and then resumed its term, would write a different
         // entry at an index that it has already used.
         enable_leader_restore: Some(false),

@@ -94,6 +94,8 @@ async fn a_journal_keeps_no_more_than_it_may_for_a_member_that_is_offline() {
         cluster.brokers[&leader].write(round * 1000..(round + 1) * 1000).await;
         cluster.applied_everywhere((round + 1) * 1000).await;
         checkpoint_all(&cluster).await;
+        // The purge waits for the next attempt to reach the member.
+        sleep(Duration::from_secs(1)).await;
         live.push(cluster.brokers[&leader].journal.live_bytes());
     }
     assert!(live.iter().all(|bytes| *bytes <= 192 << 10), "{live:?}");

@@ -181,6 +181,20 @@ async fn a_leader_with_nothing_to_say_sends_each_follower_one_sign_of_life_per_i
     cluster.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn heartbeats_go_on_while_a_follower_answers_late() {
+    let cluster = Cluster::start().await;
+    let (leader, _) = cluster.leader().await;
+    let follower = leader % 3 + 1;
+    cluster.board.answer_late(follower, Duration::from_secs(20));
+    sleep(Duration::from_secs(1)).await;
+    cluster.board.sent("");
+    sleep(Duration::from_secs(10)).await;
+    let sent = cluster.board.sent_to(follower);
+    assert!(sent as u64 >= 10_000 / (2 * Timings::default().election_min_ms), "{sent}");
+    cluster.stop().await;
+}
+
 /// A leader sends the next heartbeat when the last one is answered, so a lease has to last for two round trips.
 #[tokio::test(start_paused = true)]
 async fn a_leader_keeps_its_lease_while_round_trips_are_long() {
@@ -217,7 +231,8 @@ async fn a_member_that_was_offline_does_not_disturb_the_others() {
         let (leader, before) = cluster.leader().await;
         let away = leader % 3 + 1;
         cluster.board.cut_off(away);
-        sleep(Duration::from_secs(10)).await;
+        // Longer than openraft's own election timeout.
+        sleep(Duration::from_secs(100)).await;
         cluster.brokers[&leader].write(0..10).await;
         cluster.board.heal();
         cluster.applied_everywhere(10).await;

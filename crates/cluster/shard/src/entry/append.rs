@@ -109,7 +109,7 @@ impl Appends {
         let table_bytes = count.checked_mul(ROW_BYTES).filter(|&bytes| bytes <= body.len());
         let table_bytes = table_bytes.ok_or_else(|| format!("{count} batches do not fit {} bytes", body.len()))?;
         let table = body.split_to(table_bytes);
-        let announced: u64 = table.chunks_exact(ROW_BYTES).map(|row| u64::from(batch_bytes(row))).sum();
+        let announced: u64 = table.as_chunks::<ROW_BYTES>().0.iter().map(|row| u64::from(batch_bytes(row))).sum();
         if announced != body.len() as u64 {
             return Err(format!("batches of {announced} bytes announced, {} are there", body.len()));
         }

@@ -131,7 +131,7 @@ impl Progress {
             return None;
         }
         self.blocks.insert(key, std::array::from_fn(|_| words.get_u64()));
-        for mut pair in pairs.chunks_exact(PAIR_BYTES) {
+        for mut pair in pairs.as_chunks::<PAIR_BYTES>().0.iter().map(|pair| pair.as_slice()) {
             self.releases.insert(key + i64::from(pair.get_u16()), pair.get_u32());
         }
         Some(())

@@ -44,7 +44,7 @@ pub(crate) fn attribute_text(value: &Any<'_>) -> Option<String> {
         }
         Tag::T61String => Some(bytes.iter().copied().map(char::from).collect()), // in practice it is Latin-1
         Tag::BmpString => {
-            let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]])).collect();
+            let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
             String::from_utf16(&units).ok()
         }
         _ => None,

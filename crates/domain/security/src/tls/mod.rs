@@ -39,6 +39,7 @@ pub use servers::ServerVerifier;
 pub use trusted::{Purpose, TrustStoreError, Trusted};
 
 /// The signature algorithms of `ring`, plus P-521.
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
 static SIGNATURES: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
     let of_ring = ring::default_provider().signature_verification_algorithms;
     // rustls needs `'static` lists. They are built only once, so leaking them is fine.
@@ -49,6 +50,7 @@ static SIGNATURES: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
 });
 
 /// Returns the crypto provider for all TLS connections with clients.
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
 pub fn tls_provider() -> CryptoProvider {
     CryptoProvider {
         signature_verification_algorithms: *SIGNATURES,

@@ -67,6 +67,7 @@ impl SignatureVerificationAlgorithm for Verification {
 pub(super) struct Keys;
 
 impl KeyProvider for Keys {
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but builds much faster than aws-lc")]
     fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, Error> {
         let read = match &key {
             PrivateKeyDer::Pkcs8(key) => SecretKey::from_pkcs8_der(key.secret_pkcs8_der()).ok(),

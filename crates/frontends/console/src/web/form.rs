@@ -9,7 +9,7 @@ use http_common::{Failure, RequestContext, Site};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -66,7 +66,7 @@ pub(crate) fn position(context: &RequestContext, field: &'static str, text: &str
 }
 
 /// Returns the input for a [`position`].
-pub(crate) fn position_input(field: &str, value: &str, failure: Option<&Failure>) -> Markup {
+pub(crate) fn position_input(field: &str, value: &str, failure: Option<&Failure>) -> Html {
     // A time without a zone has been read as UTC.
     let local =
         value.parse::<DateTime>().ok().filter(|_| value.contains(['-', 'T']) && value.parse::<Timestamp>().is_err());
@@ -79,7 +79,7 @@ pub(crate) fn position_input(field: &str, value: &str, failure: Option<&Failure>
 }
 
 /// Shows a failure's message if it is about this field.
-pub(crate) fn field_error(field: &str, failure: Option<&Failure>) -> Markup {
+pub(crate) fn field_error(field: &str, failure: Option<&Failure>) -> Html {
     let failure = failure.filter(|it| it.field() == Some(field));
     html! { @if let Some(failure) = failure { span.error role="alert" { (sentence(&failure.message())) } } }
 }

@@ -2,7 +2,7 @@
 
 use admin::print_moment;
 pub(crate) use admin::print_size as size;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Clock, SystemClock};
 
 /// The maximum number of rows of a list on one page.
@@ -85,7 +85,7 @@ pub(crate) fn now_ms() -> i64 {
 }
 
 /// Renders a timestamp in UTC. The page's script converts it to the browser's time zone.
-pub(crate) fn date_time(ms: i64) -> Markup {
+pub(crate) fn date_time(ms: i64) -> Html {
     if ms < 0 {
         return dash();
     }
@@ -95,12 +95,12 @@ pub(crate) fn date_time(ms: i64) -> Markup {
 }
 
 /// Returns the dash that marks an unknown value.
-pub(crate) fn dash() -> Markup {
+pub(crate) fn dash() -> Html {
     html! { span.none title="unknown" { "–" } }
 }
 
 /// Renders a value, or a dash for `None`.
-pub(crate) fn or_dash<T>(value: Option<T>, view: impl FnOnce(T) -> String) -> Markup {
+pub(crate) fn or_dash<T>(value: Option<T>, view: impl FnOnce(T) -> String) -> Html {
     match value {
         Some(value) => html! { (view(value)) },
         None => dash(),
@@ -108,7 +108,7 @@ pub(crate) fn or_dash<T>(value: Option<T>, view: impl FnOnce(T) -> String) -> Ma
 }
 
 /// Returns the part of a page that the script loads again every few seconds, without moving the rest.
-pub(crate) fn live(id: &str, seconds: u32, content: &Markup) -> Markup {
+pub(crate) fn live(id: &str, seconds: u32, content: &Html) -> Html {
     html! { div id=(id) data-live=(seconds) { (content) } }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use http_common::{Failure, RequestContext, Session};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::web::urls::with_relative_links;
 
@@ -34,13 +34,13 @@ const NAVIGATION: [(&str, &str); 11] = [
 ];
 
 /// Returns a whole page.
-pub(crate) fn render(context: &RequestContext, title: &str, content: &Markup) -> String {
+pub(crate) fn render(context: &RequestContext, title: &str, content: &Html) -> String {
     let login = context.user.as_deref().map(|user| (user, context.token.as_str()));
     page(&context.url, title, &html! { (navigation(&context.url, login)) main #main { (content) } })
 }
 
 /// Returns the navigation of the page at `url`. `login` is the user's name and CSRF token.
-fn navigation(url: &str, login: Option<(&str, &str)>) -> Markup {
+fn navigation(url: &str, login: Option<(&str, &str)>) -> Html {
     let current = match url {
         "/new/topic" => "topics",
         "/new/queue" => "queues",
@@ -67,24 +67,24 @@ fn navigation(url: &str, login: Option<(&str, &str)>) -> Markup {
 }
 
 /// Returns a box with a warning, such as that a part of the page's data is missing.
-pub(crate) fn notice(message: &str) -> Markup {
+pub(crate) fn notice(message: &str) -> Html {
     html! { div.problem.notice role="status" { p { (sentence(message)) } } }
 }
 
 /// Says that a page is limited by the user's permissions. Brokers omit other resources without an error.
-pub(crate) fn scope(context: &RequestContext) -> Markup {
+pub(crate) fn scope(context: &RequestContext) -> Html {
     html! { @if let Some(login) = &context.client.options().login {
         p.none { "This page covers only what the user " (login.user) " may describe." }
     } }
 }
 
 /// Returns a button that copies the text of the element after it. The script makes it visible.
-pub(crate) fn copy_button() -> Markup {
+pub(crate) fn copy_button() -> Html {
     html! { button.quiet.copy type="button" hidden { "Copy" } }
 }
 
 /// Returns the hidden field with the CSRF token, which each form must include.
-pub(crate) fn token(context: &RequestContext) -> Markup {
+pub(crate) fn token(context: &RequestContext) -> Html {
     html! { input type="hidden" name="token" value=(context.token); }
 }
 
@@ -108,11 +108,11 @@ pub(crate) fn error_page(failure: &Failure, url: &str, session: Option<&Session>
 }
 
 /// Returns a page without navigation, such as the login page.
-pub(crate) fn bare(url: &str, title: &str, content: &Markup) -> String {
+pub(crate) fn bare(url: &str, title: &str, content: &Html) -> String {
     page(url, title, &html! { main.bare #main { (content) } })
 }
 
-fn page(url: &str, title: &str, content: &Markup) -> String {
+fn page(url: &str, title: &str, content: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use http_common::Failure;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -80,16 +80,16 @@ impl Listed {
     }
 
     /// Returns the heading of a column of text, which sorts by the JSON key `key`.
-    pub(crate) fn text(&self, label: &str, key: &str) -> Markup {
+    pub(crate) fn text(&self, label: &str, key: &str) -> Html {
         self.heading(label, key, false)
     }
 
     /// Returns the heading of a column of numbers. The first click puts the highest first.
-    pub(crate) fn number(&self, label: &str, key: &str) -> Markup {
+    pub(crate) fn number(&self, label: &str, key: &str) -> Html {
         self.heading(label, key, true)
     }
 
-    pub(crate) fn heading(&self, label: &str, key: &str, is_number: bool) -> Markup {
+    pub(crate) fn heading(&self, label: &str, key: &str, is_number: bool) -> Html {
         let is_descending = (self.sort.trim_start_matches('-') == key).then(|| self.sort.starts_with('-'));
         let sign = if is_descending.map_or(is_number, |is_descending| !is_descending) { "-" } else { "" };
         let order = is_descending.map(|is_descending| if is_descending { "descending" } else { "ascending" });
@@ -97,7 +97,7 @@ impl Listed {
     }
 
     /// Returns the search form.
-    pub(crate) fn form(&self, what: &str) -> Markup {
+    pub(crate) fn form(&self, what: &str) -> Html {
         html! {
             form.find role="search" {
                 input type="search" name="find" value=(self.find) placeholder={ "Find " (what) } aria-label={ "Find " (what) } autocomplete="off";
@@ -108,7 +108,7 @@ impl Listed {
     }
 
     /// Returns the links to the pages before and after this one.
-    pub(crate) fn pages(&self, rows: usize) -> Markup {
+    pub(crate) fn pages(&self, rows: usize) -> Html {
         let last = rows.div_ceil(ROWS).saturating_sub(1);
         html! {
             @if last > 0 {

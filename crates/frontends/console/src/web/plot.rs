@@ -1,6 +1,6 @@
 //! Bar and line plots in SVG.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::web::format::{count, date_time, now_ms, number, span};
 
@@ -13,7 +13,7 @@ const BAR: i64 = 10;
 
 /// Draws the numbers of records in `BARS` spans of time, the oldest first. The last span ends at `until_ms`, and is not
 /// over yet.
-pub(crate) fn bar_plot(title: &str, records: &[i64], span_ms: i64, until_ms: i64) -> Markup {
+pub(crate) fn bar_plot(title: &str, records: &[i64], span_ms: i64, until_ms: i64) -> Html {
     let max = axis_maximum(records.iter().copied());
     let start = |bar: i64| until_ms - (BARS - bar) * span_ms;
     let bars = || (0..).zip(records.iter().copied());
@@ -34,7 +34,7 @@ pub(crate) fn bar_plot(title: &str, records: &[i64], span_ms: i64, until_ms: i64
 
 /// Draws a line plot. `points` are pairs of a time in ms since 1970 and a value, the oldest first. Draws nothing if
 /// there are too few points.
-pub(crate) fn line_plot(title: &str, points: &[(i64, i64)], format: fn(i64) -> String) -> Markup {
+pub(crate) fn line_plot(title: &str, points: &[(i64, i64)], format: fn(i64) -> String) -> Html {
     let &[(first, _), _, .., (last, latest)] = points else { return html! {} };
     let max = axis_maximum(points.iter().map(|(_, value)| *value));
     let coordinates = |&(at, value): &(i64, i64)| {
@@ -71,7 +71,7 @@ struct Plot<'a> {
 }
 
 impl Plot<'_> {
-    fn draw(&self, shapes: &Markup) -> Markup {
+    fn draw(&self, shapes: &Html) -> Html {
         let (first, last) = self.range_ms;
         let age = |at: i64| match now_ms() - at {
             ..15_000 if at == last => "now".to_owned(),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use client::{Client, OffsetAt, Topic, TopicPartition};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
-use maud::Markup;
+use maud::Html;
 use model::{Mutex, TopicId};
 use serde::Serialize;
 
@@ -73,7 +73,7 @@ impl Written {
         Some(Written { span_ms: SPAN_MS, until_ms, records, unavailable: partitions.saturating_sub(ends.len()) })
     }
 
-    pub(crate) fn plot(&self) -> Markup {
+    pub(crate) fn plot(&self) -> Html {
         let without =
             (self.unavailable > 0).then(|| format!(", without {}", count(self.unavailable, "unavailable partition")));
         let title = format!("Records written per {}{}", span(self.span_ms), without.unwrap_or_default());

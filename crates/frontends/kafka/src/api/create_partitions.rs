@@ -63,7 +63,7 @@ fn result(name: wire::messages::TopicName, outcome: Result<(), Rejection>) -> Cr
         Err(err) => {
             // As in Kafka, these two errors have no message.
             let is_plain = matches!(err.code, ErrorCode::UnknownTopicOrPartition | ErrorCode::RequestTimedOut);
-            let message = Some(err.message).filter(|_| !is_plain);
+            let message = (!is_plain).then_some(err.message);
             result.with_error_code(err.code.code()).with_error_message(message.map(text))
         }
     }

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use model::ErrorCode;
 use security::Operation::Delete;
-use wire::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use wire::messages::delete_groups_response::DeletableGroupResult;
+use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
 
 use crate::guards::Access;
 use crate::guards::guard::Guard;
@@ -29,11 +30,11 @@ pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> Re
     let deleted = context.broker.queues.delete_groups(context.client(), &names).await?;
     let results = groups.into_iter().zip(deleted).map(|(group, deleted)| {
         let (error, message) = deleted.err().unwrap_or((ErrorCode::None, None));
-        DeletableGroupResult { error_message: message.map(text), ..result(group, error) }
+        result(group, error).with_error_message(message.map(text))
     });
-    Ok(DeleteGroupsResponse { throttle_time_ms: 0, results: results.collect() })
+    Ok(DeleteGroupsResponse::default().with_results(results.collect()))
 }
 
 fn result(group_id: GroupId, error: ErrorCode) -> DeletableGroupResult {
-    DeletableGroupResult { group_id, error_code: error.code(), error_message: None }
+    DeletableGroupResult::default().with_group_id(group_id).with_error_code(error.code())
 }

@@ -12,8 +12,10 @@ use std::path::PathBuf;
 use broker_core::Broker;
 use model::ErrorCode;
 use security::Operation::Describe;
-use wire::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsTopic};
-use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult, TopicName};
+use wire::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
+};
+use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 
 use crate::guards::Access;
 use crate::guards::guard::Guard;
@@ -24,10 +26,7 @@ use crate::request::text::{string, text};
 type Requested = BTreeMap<String, BTreeSet<i32>>;
 
 pub(crate) fn guard(_: &mut DescribeLogDirsRequest, access: &Access) -> Guard<DescribeLogDirsResponse> {
-    Guard::require(access.cluster(Describe), |error| DescribeLogDirsResponse {
-        error_code: error.code(),
-        ..DescribeLogDirsResponse::default()
-    })
+    Guard::require(access.cluster(Describe), |error| DescribeLogDirsResponse::default().with_error_code(error.code()))
 }
 
 /// Returns the size and the free space of the data directory's disk, and the size of the requested partitions. A null
@@ -50,15 +49,13 @@ pub(crate) async fn handle(context: Context, request: DescribeLogDirsRequest) ->
         _ => ErrorCode::KafkaStorageError,
     };
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
-    let result = DescribeLogDirsResult {
-        error_code: error.code(),
-        log_dir: text(dir.display().to_string()),
-        topics: if error == ErrorCode::None { topics(broker, requested.as_ref()) } else { Vec::new() },
-        total_bytes: bytes(total.ok().flatten()),
-        usable_bytes: bytes(usable.ok()),
-        is_cordoned: false,
-    };
-    DescribeLogDirsResponse { throttle_time_ms: 0, error_code: 0, results: vec![result] }
+    let result = DescribeLogDirsResult::default()
+        .with_error_code(error.code())
+        .with_log_dir(text(dir.display().to_string()))
+        .with_topics(if error == ErrorCode::None { topics(broker, requested.as_ref()) } else { Vec::new() })
+        .with_total_bytes(bytes(total.ok().flatten()))
+        .with_usable_bytes(bytes(usable.ok()));
+    DescribeLogDirsResponse::default().with_results(vec![result])
 }
 
 /// Returns the absolute path of the data directory, because tools tell directories apart by their paths.

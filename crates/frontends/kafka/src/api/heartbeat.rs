@@ -30,7 +30,7 @@ pub(crate) async fn handle(context: Context, request: HeartbeatRequest) -> Heart
         generation: request.generation_id,
     });
     if matches!(error, ErrorCode::None | ErrorCode::RebalanceInProgress) {
-        let member = Some(&*request.member_id).filter(|_| request.group_instance_id.is_none());
+        let member = request.group_instance_id.is_none().then_some(&*request.member_id);
         context.broker.groups.heard_from(&context.peer.memberships, &request.group_id, member, true);
     } else if error == ErrorCode::NotCoordinator {
         context.peer.redirects.add(Redirect::Group);

@@ -36,12 +36,7 @@ pub(crate) async fn handle(context: Context, request: JoinGroupRequest) -> JoinG
     let group = request.group_id.to_string();
     let member_id = request.member_id.to_string();
     let is_dynamic = request.group_instance_id.is_none();
-    context.broker.groups.heard_from(
-        &context.peer.memberships,
-        &group,
-        Some(&*member_id).filter(|_| is_dynamic),
-        false,
-    );
+    context.broker.groups.heard_from(&context.peer.memberships, &group, is_dynamic.then_some(&*member_id), false);
     let join = Request::Join(JoinRequest {
         group: group.clone(),
         member_id: member_id.clone(),
@@ -71,7 +66,7 @@ pub(crate) async fn handle(context: Context, request: JoinGroupRequest) -> JoinG
         context.broker.groups.heard_from(
             &context.peer.memberships,
             &group,
-            Some(&*joined.member_id).filter(|_| is_dynamic),
+            is_dynamic.then_some(&*joined.member_id),
             false,
         );
     } else if joined.error == ErrorCode::NotCoordinator {

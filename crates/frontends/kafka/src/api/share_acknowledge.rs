@@ -8,7 +8,9 @@
 use model::{ErrorCode, PartitionId, TopicId};
 use queues::{Acknowledgements, FINAL_EPOCH, INITIAL_EPOCH, NextStep, ShareMember, acknowledged};
 use security::Operation::Read;
-use wire::messages::share_acknowledge_response::{LeaderIdAndEpoch, PartitionData, ShareAcknowledgeTopicResponse};
+use wire::messages::share_acknowledge_response::{
+    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
+};
 use wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 
 use crate::guards::Access;
@@ -21,7 +23,7 @@ use crate::request::shares::member_of;
 
 /// The topics are checked by the service, since the member's session knows more of them than the request names.
 pub(crate) fn guard(request: &mut ShareAcknowledgeRequest, access: &Access) -> Guard<ShareAcknowledgeResponse> {
-    Guard::require(access.group(Read, request.group_id.as_deref().unwrap_or_default()), failed)
+    Guard::require(access.group(Read, request.group_id.as_ref().map_or("", |id| id.as_str())), failed)
 }
 
 /// Acknowledges records. Each partition succeeds or fails by itself.
@@ -42,17 +44,21 @@ pub(crate) async fn handle(
     let responses = grouped(partitions).into_iter().map(|(topic, partitions)| {
         ShareAcknowledgeTopicResponse::default().with_topic_id(topic.0).with_partitions(partitions)
     });
-    let responses = responses.collect();
-    Ok(ShareAcknowledgeResponse {
-        acquisition_lock_timeout_ms: i32::try_from(member.settings.limits.lock_ms).unwrap_or(i32::MAX),
-        responses,
-        node_endpoints: leaders.nodes(),
-        ..ShareAcknowledgeResponse::default()
-    })
+    let nodes = leaders.nodes().into_iter().map(|node| {
+        NodeEndpoint::default()
+            .with_node_id(node.node_id)
+            .with_host(node.host)
+            .with_port(node.port)
+            .with_rack(node.rack)
+    });
+    Ok(ShareAcknowledgeResponse::default()
+        .with_acquisition_lock_timeout_ms(i32::try_from(member.settings.limits.lock_ms).unwrap_or(i32::MAX))
+        .with_responses(responses.collect())
+        .with_node_endpoints(nodes.collect()))
 }
 
 fn failed(error: ErrorCode) -> ShareAcknowledgeResponse {
-    ShareAcknowledgeResponse { error_code: error.code(), ..ShareAcknowledgeResponse::default() }
+    ShareAcknowledgeResponse::default().with_error_code(error.code())
 }
 
 /// Returns the member, whose session continues. Only ShareFetch opens one.
@@ -60,7 +66,7 @@ fn member_in_session<'a>(
     context: &'a Context,
     request: &ShareAcknowledgeRequest,
 ) -> Result<ShareMember<'a>, ErrorCode> {
-    let member = member_of(context, request.group_id.as_ref(), request.member_id.as_ref())?;
+    let member = member_of(context, request.group_id.as_deref(), request.member_id.as_ref())?;
     if request.share_session_epoch == INITIAL_EPOCH {
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }

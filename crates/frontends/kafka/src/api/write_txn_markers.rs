@@ -13,7 +13,7 @@ use wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
-use wire::messages::{TxnMarker, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
 use crate::guards::Access;
 use crate::guards::guard::Guard;
@@ -23,7 +23,7 @@ use crate::request::error::Close;
 pub(crate) fn guard(request: &mut WriteTxnMarkersRequest, access: &Access) -> Guard<WriteTxnMarkersResponse> {
     let right = access.cluster(Alter).or_else(|_| access.cluster(ClusterAction));
     Guard::require(right, |error| {
-        let markers = request.markers.iter().map(|TxnMarker { marker, .. }| {
+        let markers = request.markers.iter().map(|marker| {
             let topics = marker.topics.iter();
             let topics = topics.map(|topic| result(topic, topic.partition_indexes.iter().map(|_| error)));
             WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics.collect())
@@ -38,7 +38,7 @@ pub(crate) async fn handle(
     request: WriteTxnMarkersRequest,
 ) -> Result<WriteTxnMarkersResponse, Close> {
     let mut results = Vec::with_capacity(request.markers.len());
-    for TxnMarker { marker, .. } in request.markers {
+    for marker in request.markers {
         let manual = ManualMarker {
             producer: Producer { id: marker.producer_id.0, epoch: marker.producer_epoch },
             commits: marker.transaction_result,

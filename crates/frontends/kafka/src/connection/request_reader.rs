@@ -1,6 +1,5 @@
 //! Reads requests from a connection, and takes their share of the memory budget.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +57,7 @@ impl RequestReader {
 
     /// Signals `disconnected` if the client closes the connection while one of its requests is in flight. Stops
     /// watching once [`FREE_BYTES`] of further requests are buffered, since those requests must wait.
-    pub(crate) async fn watch<S: AsyncRead + Unpin>(&mut self, stream: &mut S, disconnected: &Stop) -> Infallible {
+    pub(crate) async fn watch<S: AsyncRead + Unpin>(&mut self, stream: &mut S, disconnected: &Stop) -> ! {
         while self.frames.pending_bytes() < FREE_BYTES {
             if let Ok(0) | Err(_) = stream.read_buf(self.frames.buffer()).await {
                 disconnected.stop();

@@ -13,7 +13,6 @@ mod guard;
 mod signature;
 mod watched;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,8 +53,7 @@ async fn serve_requests(broker: &Arc<Broker>, mut accepted: Accepted, stream: Bo
     let Some(stream) = accepted.encrypt_if_required(stream, "https").await else { return };
     let stream = Watched::new(stream);
     let accepted = &accepted;
-    let service =
-        service_fn(|request| async move { Ok::<_, Infallible>(exchange::respond(broker, accepted, request).await) });
+    let service = service_fn(|request| async move { Ok::<_, !>(exchange::respond(broker, accepted, request).await) });
     let mut http = http1::Builder::new();
     http.max_header_size(MAX_HEAD_BYTES).header_read_timeout(None).writev(true);
     // The future of a request is dropped when its client disconnects, which ends a long poll.

@@ -35,15 +35,15 @@ impl<'a> Authorization<'a> {
         let field = |name: &str| fields.clone().find_map(|field| field.trim().strip_prefix(name));
         let (key_id, scope) = field("Credential=")?.split_once('/')?;
         let mut parts = scope.split('/').skip(1);
-        Some(Authorization {
+        let authorization = Authorization {
             key_id,
             scope,
             region: parts.next()?,
             service: parts.next()?,
             signed_headers: field("SignedHeaders=")?,
             signature: field("Signature=")?,
-        })
-        .filter(|_| parts.eq(["aws4_request"]))
+        };
+        parts.eq(["aws4_request"]).then_some(authorization)
     }
 }
 

@@ -43,7 +43,7 @@ impl Queues {
             return Some(owned.clone());
         }
         let is_stopping = *self.push.unavailable.borrow() == Some(Unavailable::Stopping);
-        let image = Some(self.image()).filter(|_| !is_stopping)?;
+        let image = (!is_stopping).then(|| self.image())?;
         let job = match image.topology().queue_by_id(id) {
             Some(queue) => self.should_own(queue).then(|| Job::Own(queue.clone()))?,
             None => Job::Relay(super::relayed(&image, id)?.clone()),

@@ -32,7 +32,7 @@ const METADATA_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) fn check_variables() -> Result<(), String> {
     let names = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy", "AWS_PROXY_URL"];
     let any_server = Uri::from_static("https://example.com");
-    let is_invalid = |proxy: String| Matcher::builder().all(proxy).build().intercept(&any_server).is_none();
+    let is_invalid = |proxy: String| Matcher::builder().all(proxy).build_lossy().intercept(&any_server).is_none();
     match names.into_iter().find(|name| variable(name).is_some_and(is_invalid)) {
         Some(name) => Err(format!("{name} must be a URL such as http://proxy:3128")),
         None => Ok(()),
@@ -95,7 +95,7 @@ impl Dialer {
                 (proxies.https(either("HTTPS_PROXY")), either("NO_PROXY"))
             }
         };
-        Dialer(Arc::new(proxies.no(exclusions(&excluded)).build()))
+        Dialer(Arc::new(proxies.no(exclusions(&excluded)).build_lossy()))
     }
 
     /// Returns the server of a URL, for error messages.
@@ -226,7 +226,7 @@ mod tests {
     #[test]
     fn common_forms_of_no_proxy_exclude_their_hosts() {
         let is_direct = |list, url: &str| {
-            let matcher = Matcher::builder().all("http://proxy:3128").no(exclusions(list)).build();
+            let matcher = Matcher::builder().all("http://proxy:3128").no(exclusions(list)).build_lossy();
             matcher.intercept(&url.parse().unwrap()).is_none()
         };
         assert!(is_direct("a, *.corp", "https://s3.corp"));

@@ -103,7 +103,7 @@ impl Record {
         to.extend_from_slice(&[0; 4]);
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    fn decode(bytes: &[u8; RECORD_BYTES]) -> Option<Self> {
         let tag = match bytes[0] {
             1 => Tag::Entry,
             2 => Tag::Vote,
@@ -195,8 +195,7 @@ impl Outline {
         if head.opening > MAX_OPENING {
             return None;
         }
-        let records: Option<Vec<Record>> =
-            control[HEAD_BYTES..].chunks_exact(RECORD_BYTES).map(Record::decode).collect();
+        let records: Option<Vec<Record>> = control[HEAD_BYTES..].as_chunks().0.iter().map(Record::decode).collect();
         Some((head, records?))
     }
 

@@ -45,7 +45,7 @@ impl BufferMemory {
     /// Reserves `bytes`. Returns false if not enough memory is left.
     fn reserve(&self, bytes: usize) -> bool {
         let subtract = |remaining: usize| remaining.checked_sub(bytes);
-        self.remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract).is_ok()
+        self.remaining.try_update(Ordering::Relaxed, Ordering::Relaxed, subtract).is_ok()
     }
 
     fn release(&self, bytes: usize) {

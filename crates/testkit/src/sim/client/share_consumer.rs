@@ -305,13 +305,11 @@ impl ShareConsumer {
             let partition = partition.with_acknowledgement_batches(batches.collect());
             AcknowledgeTopic::default().with_topic_id(place.topic.id.0).with_partitions(vec![partition])
         });
-        let request = ShareAcknowledgeRequest {
-            group_id: Some(text(SHARE_CONSUMERS)),
-            member_id: Some(text(&self.id())),
-            share_session_epoch: epoch,
-            topics: partitions.collect(),
-            ..ShareAcknowledgeRequest::default()
-        };
+        let request = ShareAcknowledgeRequest::default()
+            .with_group_id(Some(text(SHARE_CONSUMERS).into()))
+            .with_member_id(Some(text(&self.id())))
+            .with_share_session_epoch(epoch)
+            .with_topics(partitions.collect());
         let sent = self.record_acknowledgements(&acks);
         let (_, response) = self.contacts.call(address, (1, i16::MAX), |_| request, REQUEST_TIMEOUT).await?;
         let span = Span { sent, answered: self.context.world.next_number() };

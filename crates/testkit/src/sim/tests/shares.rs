@@ -27,7 +27,7 @@ fn an_acknowledgement_that_is_answered_and_dropped_is_noticed() {
             let partitions = partitions.map(|index| PartitionData::default().with_partition_index(index)).collect();
             ShareAcknowledgeTopicResponse::default().with_topic_id(topic.topic_id).with_partitions(partitions)
         });
-        answer(header, ShareAcknowledgeResponse { responses: topics.collect(), ..Default::default() })
+        answer(header, ShareAcknowledgeResponse::default().with_responses(topics.collect()))
     };
     assert_found_among_all(interceptor(drops, &[Fault::CutConnections]), &[Rule::AcceptedAgain]);
 }

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::value::RawValue;
 
@@ -50,7 +50,7 @@ impl Content {
     }
 
     /// Returns one line for a list.
-    pub(crate) fn line(&self) -> Markup {
+    pub(crate) fn line(&self) -> Html {
         let more = self.size > self.bytes.len();
         match self.text() {
             Some(_) if self.size == 0 => html! { span.none { "empty" } },
@@ -63,7 +63,7 @@ impl Content {
     }
 
     /// Renders JSON as a tree, other text verbatim, and binary data as a hex dump.
-    pub(crate) fn whole(&self) -> Markup {
+    pub(crate) fn whole(&self) -> Html {
         match (self.json(), self.text()) {
             (Some(json), _) => html! { div.json { (tree(None, json, MAX_DEPTH)) } },
             (None, Some("")) => html! { p.none { "empty" } },
@@ -72,7 +72,7 @@ impl Content {
         }
     }
 
-    pub(crate) fn hex_dump(&self) -> Markup {
+    pub(crate) fn hex_dump(&self) -> Html {
         let printable = |byte: &u8| if byte.is_ascii_graphic() || *byte == b' ' { char::from(*byte) } else { '.' };
         let lines = self.bytes.chunks(HEX_LINE).take(MAX_HEX_BYTES / HEX_LINE).enumerate();
         html! {
@@ -113,7 +113,7 @@ impl Serialize for Content {
 }
 
 /// Renders a JSON value, with collapsible objects and arrays. Numbers are shown verbatim, however long they are.
-fn tree(name: Option<&str>, value: &RawValue, depth: usize) -> Markup {
+fn tree(name: Option<&str>, value: &RawValue, depth: usize) -> Html {
     let label = html! { @if let Some(name) = name { "\"" span.name { (name) } "\": " } };
     if depth > 0
         && let Ok(JsonFields(fields)) = serde_json::from_str(value.get())
@@ -144,7 +144,7 @@ fn tree(name: Option<&str>, value: &RawValue, depth: usize) -> Markup {
 }
 
 /// Says what binary data may be: a number, or a value with the prefix of Confluent's serializers.
-fn guess(bytes: &[u8]) -> Markup {
+fn guess(bytes: &[u8]) -> Html {
     let number = [Reading::Int32, Reading::Int64].into_iter().find_map(|it| Some((it.label(), it.convert(bytes)?)));
     let id = schemas::payload::split(bytes).map(|(id, _)| id).filter(|id| (1..10_000_000).contains(id));
     html! {

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use admin::Encoded;
 use client::Outcome;
-use maud::{Markup, html};
+use maud::{Html, html};
 use record::{Header, RecordView};
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
@@ -189,7 +189,7 @@ impl Row {
     }
 
     /// Returns the key or the value for a list, with the format of its schema.
-    pub(crate) fn line(&self, part: Part) -> Markup {
+    pub(crate) fn line(&self, part: Part) -> Html {
         let is_no_number =
             self.readings[part as usize].is_number() && self.shown(part).is_some() && self.reading(part).is_none();
         html! {

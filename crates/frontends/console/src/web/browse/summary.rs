@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use admin::JsonFields;
 use http_common::Failure;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use super::condition::FieldPath;
@@ -127,7 +127,7 @@ impl Excerpt {
         self
     }
 
-    pub(crate) fn view(&self) -> Markup {
+    pub(crate) fn view(&self) -> Html {
         html! { (self.before) mark { (self.matched) } (self.after) }
     }
 }

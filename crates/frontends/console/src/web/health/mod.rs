@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{Client, GroupListing, Transaction};
 use futures::future::join_all;
 use http_common::RequestContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use crate::web::format::{now_ms, span};
@@ -100,7 +100,7 @@ impl Warning {
     }
 
     /// Renders the warning. `severity` is `wrong` or `notice`.
-    pub(crate) fn view(&self, severity: &str) -> Markup {
+    pub(crate) fn view(&self, severity: &str) -> Html {
         html! {
             div.problem.(severity) role="status" {
                 p { strong { (sentence(&self.what)) } }

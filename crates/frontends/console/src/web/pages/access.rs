@@ -2,7 +2,7 @@
 
 use admin::{filter_of, rule_of};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use security::{Acl, Operation, Pattern, Permission, ResourceType};
 use serde::Deserialize;
 
@@ -46,7 +46,7 @@ impl Fields {
 }
 
 /// Returns the form that adds an ACL for a user.
-pub(super) fn add_form(context: &RequestContext, user: &str) -> Markup {
+pub(super) fn add_form(context: &RequestContext, user: &str) -> Html {
     html! {
         form.change method="post" action="/users/access" {
             (token(context))
@@ -61,7 +61,7 @@ pub(super) fn add_form(context: &RequestContext, user: &str) -> Markup {
 }
 
 /// Returns the button that removes an ACL.
-pub(super) fn remove_form(context: &RequestContext, rule: &Acl) -> Markup {
+pub(super) fn remove_form(context: &RequestContext, rule: &Acl) -> Html {
     let star = if rule.pattern == Pattern::Prefixed { "*" } else { "" };
     html! {
         form.inline method="post" action="/users/access/remove" {

@@ -6,7 +6,7 @@ use admin::Listing;
 use axum::Extension;
 use axum::extract::{Path, Query};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::queues;
@@ -59,7 +59,7 @@ async fn show(context: RequestContext, listing: &Listing, listed: Listed) -> Htt
 }
 
 /// Shows objects in the columns of their list. With `listed`, the headings sort it.
-pub(super) fn table(listing: &Listing, objects: &[Value], listed: Option<&Listed>) -> Markup {
+pub(super) fn table(listing: &Listing, objects: &[Value], listed: Option<&Listed>) -> Html {
     let rows: Vec<Vec<Value>> = objects.iter().map(|object| listing.row(object)).collect();
     let is_number = |column: usize| rows.iter().any(|row| row[column].is_number());
     html! {
@@ -79,7 +79,7 @@ pub(super) fn table(listing: &Listing, objects: &[Value], listed: Option<&Listed
     }
 }
 
-pub(super) fn cell(value: &Value) -> Markup {
+pub(super) fn cell(value: &Value) -> Html {
     html! { @match value {
         Value::Null => (dash()),
         Value::String(text) => (text),

@@ -7,7 +7,7 @@ use axum::extract::Query;
 use client::ClientConnection;
 use futures::future::join_all;
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use crate::web::format::{count, live, number, size, span};
@@ -86,7 +86,7 @@ fn rows(connections: Vec<ClientConnection>) -> Vec<Row> {
     rows
 }
 
-fn view(clients: &Clients, listed: &Listed) -> Markup {
+fn view(clients: &Clients, listed: &Listed) -> Html {
     let or_unknown = |text: &str| html! { @if text.is_empty() { span.none { "not reported" } } @else { (text) } };
     html! {
         h1 { "Clients" }

@@ -4,7 +4,7 @@
 use admin::ClusterState;
 use client::{ClusterBroker, Quorum};
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +105,7 @@ fn shard(it: &Quorum) -> Shard {
     }
 }
 
-fn view(context: &RequestContext, it: &Cluster) -> Markup {
+fn view(context: &RequestContext, it: &Cluster) -> Html {
     html! {
         h1 { "Cluster" }
         (live("cluster", 3, &html! {
@@ -154,7 +154,7 @@ fn view(context: &RequestContext, it: &Cluster) -> Markup {
     }
 }
 
-fn state(broker: &Broker) -> Markup {
+fn state(broker: &Broker) -> Html {
     match (broker.serves, broker.is_drained) {
         (true, false) => html! { span.state.well { "online" } },
         (true, true) if broker.carries == 0 => html! { span.state.notice { "drained" } },
@@ -163,7 +163,7 @@ fn state(broker: &Broker) -> Markup {
     }
 }
 
-fn drain_form(context: &RequestContext, broker: &Broker) -> Markup {
+fn drain_form(context: &RequestContext, broker: &Broker) -> Html {
     html! {
         form.inline method="post" action="/cluster/drain" {
             (token(context))

@@ -8,7 +8,7 @@ use admin::{
 };
 use axum::extract::Path;
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use super::queue_actions::{QueuePath, find};
@@ -95,7 +95,7 @@ pub(super) async fn read(context: &RequestContext, queue: &str) -> Result<Option
     Ok(Some(DeadLetters { topic, count, letters }))
 }
 
-pub(super) fn view(context: &RequestContext, base_url: &str, dead: &DeadLetters) -> Markup {
+pub(super) fn view(context: &RequestContext, base_url: &str, dead: &DeadLetters) -> Html {
     html! {
         h2 { "Dead letters" }
         @if dead.letters.is_empty() {
@@ -130,7 +130,7 @@ pub(super) fn view(context: &RequestContext, base_url: &str, dead: &DeadLetters)
 }
 
 /// Shows where the dead letters of an AMQP queue are. They are ordinary messages of other queues.
-pub(super) fn view_amqp(queue: &AmqpQueue, base_url: &str, pending: Option<i64>) -> Markup {
+pub(super) fn view_amqp(queue: &AmqpQueue, base_url: &str, pending: Option<i64>) -> Html {
     html! {
         @if queue.dead_letter_queues().next().is_some() {
             h2 { "Dead letters" }

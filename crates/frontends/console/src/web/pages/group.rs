@@ -9,7 +9,7 @@ use axum::extract::{Path, Query};
 use client::{OffsetAt, Topic, TopicPartition};
 use futures::future::join_all;
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use super::groups::state;
@@ -143,7 +143,7 @@ pub(crate) async fn show(
     context.show(&shown.group, &shown, |shown| view(shown, &listed))
 }
 
-fn view(it: &Shown, listed: &Listed) -> Markup {
+fn view(it: &Shown, listed: &Listed) -> Html {
     let base_url = format!("/groups/{}", part(&it.group));
     let doubts = it.uncommitted + it.warnings.len() + it.unchecked.len();
     let lag = Some(it.lag).filter(|lag| *lag > 0 || (doubts == 0 && !it.partitions.is_empty()));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::Query;
 use client::{GroupListing, OffsetAt, Topic, TopicPartition};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use crate::web::format::{count, live, number, or_dash};
@@ -90,7 +90,7 @@ async fn rows(context: &RequestContext, groups: &[GroupListing]) -> Result<Vec<R
     Ok(groups.iter().map(row).collect())
 }
 
-fn view(groups: &Groups, listed: &Listed) -> Markup {
+fn view(groups: &Groups, listed: &Listed) -> Html {
     html! {
         h1 { "Groups" }
         p.none { "The members of a consumer group share the partitions of its topics, and commit the offsets up to \
@@ -120,7 +120,7 @@ fn view(groups: &Groups, listed: &Listed) -> Markup {
     }
 }
 
-fn topics(names: &[String]) -> Markup {
+fn topics(names: &[String]) -> Html {
     const SHOWN: usize = 3;
     html! {
         @for (index, name) in names.iter().take(SHOWN).enumerate() { @if index > 0 { ", " } (name) }
@@ -129,7 +129,7 @@ fn topics(names: &[String]) -> Markup {
 }
 
 /// Renders a group's state under Kafka's name, styled by severity.
-pub(super) fn state(state: &str) -> Markup {
+pub(super) fn state(state: &str) -> Html {
     let kind = match state {
         "Stable" => "well",
         "Dead" => "wrong",

@@ -2,7 +2,7 @@
 
 use admin::print_size;
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror_api::{Status, TopicStatus};
 use serde::Serialize;
 
@@ -57,7 +57,7 @@ pub(crate) async fn show(context: RequestContext) -> HttpResult {
     context.show("Mirrors", &all, |all| view(all))
 }
 
-fn view(all: &[Mirror]) -> Markup {
+fn view(all: &[Mirror]) -> Html {
     html! {
         h1 { "Mirrors" }
         p.none { "A mirror copies topics from another cluster, with their offsets. They are read-only until they are promoted." }
@@ -68,7 +68,7 @@ fn view(all: &[Mirror]) -> Markup {
     }
 }
 
-fn view_mirror(mirror: &Mirror) -> Markup {
+fn view_mirror(mirror: &Mirror) -> Html {
     // The topics that need attention come first.
     let mut topics: Vec<&Topic> = mirror.topics.iter().collect();
     topics.sort_by_key(|topic| (topic.state != "stopped", topic.lag_ms.is_none_or(|ms| ms < 5_000)));

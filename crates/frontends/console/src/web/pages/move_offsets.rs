@@ -4,7 +4,7 @@ use admin::{Reset, Target, move_group, reset_offsets};
 use axum::extract::{Path, Query};
 use client::{OffsetAt, TopicPartition};
 use http_common::{Failure, HttpResult, RequestContext, queue_source};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::{Change, field_error, optional, position, position_input};
@@ -119,7 +119,7 @@ async fn warnings(context: &RequestContext, preview: &Preview, offset: Option<i6
     warnings
 }
 
-fn view_form(name: &str, params: &ResetParams, topics: &[String], failure: Option<&Failure>) -> Markup {
+fn view_form(name: &str, params: &ResetParams, topics: &[String], failure: Option<&Failure>) -> Html {
     html! {
         header { h1 { "Reset the offsets of " a href={ "/groups/" (part(name)) } { (name) } } }
         p { "The preview changes nothing." }
@@ -141,7 +141,7 @@ fn view_form(name: &str, params: &ResetParams, topics: &[String], failure: Optio
     }
 }
 
-fn view_preview(context: &RequestContext, preview: &Preview, warnings: &[String]) -> Markup {
+fn view_preview(context: &RequestContext, preview: &Preview, warnings: &[String]) -> Html {
     html! { section #preview {
         h2 { "Preview" }
         @for warning in warnings { (notice(warning)) }

@@ -5,7 +5,7 @@ use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, ORIGIN};
 use axum::response::IntoResponse;
 use http_common::{Failure, HttpResult, RequestContext, host, host_name, is_this_machine};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::Change;
@@ -87,7 +87,7 @@ pub(crate) async fn create(headers: HeaderMap, Change(context, new): Change<New>
     context.show("New user", &created, |_| view(&settings, amqp_url.as_deref(), &user.notes()))
 }
 
-fn view(settings: &ClientSettings, amqp_url: Option<&str>, notes: &[String]) -> Markup {
+fn view(settings: &ClientSettings, amqp_url: Option<&str>, notes: &[String]) -> Html {
     html! {
         h1 { "The user " (settings.user) " was created" }
         p { "The password is shown only once. Copy the settings that the user's clients need." }

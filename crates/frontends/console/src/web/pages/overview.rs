@@ -7,7 +7,7 @@ use admin::{ClusterState, sources_of_queues};
 use axum::Extension;
 use client::{Client, LogDir, OffsetAt, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 use tokio::time::timeout;
 
@@ -223,7 +223,7 @@ fn brokers(state: &ClusterState, dirs: &[LogDir], has_sizes: bool) -> Vec<Broker
     state.brokers().into_iter().map(broker).collect()
 }
 
-fn view(context: &RequestContext, shown: &Shown) -> Markup {
+fn view(context: &RequestContext, shown: &Shown) -> Html {
     let it = &shown.overview;
     let groups = shown.attention.as_ref().and_then(|it| it.visible.as_ref());
     let free =
@@ -264,7 +264,7 @@ fn view(context: &RequestContext, shown: &Shown) -> Markup {
     live("overview", if shown.attention.is_none() || shown.status == Status::Checking { 1 } else { 5 }, &content)
 }
 
-fn view_status(shown: &Shown) -> Markup {
+fn view_status(shown: &Shown) -> Html {
     html! {
         @match shown.status {
             Status::Problems => h1.status.wrong { (count(shown.overview.problems.len(), "problem")) },
@@ -283,7 +283,7 @@ fn view_status(shown: &Shown) -> Markup {
     }
 }
 
-fn first_step(it: &Overview) -> Markup {
+fn first_step(it: &Overview) -> Html {
     let address = it.brokers.first().map_or("", |broker| &broker.address);
     html! {
         h2 { "Send your first record" }
@@ -298,7 +298,7 @@ fn first_step(it: &Overview) -> Markup {
     }
 }
 
-fn view_lag(attention: Option<&Attention>) -> Markup {
+fn view_lag(attention: Option<&Attention>) -> Html {
     html! { section {
         h2 { "Groups with the highest lag" }
         @match attention {
@@ -318,7 +318,7 @@ fn view_lag(attention: Option<&Attention>) -> Markup {
     } }
 }
 
-fn view_busiest(topics: &[(String, i64)]) -> Markup {
+fn view_busiest(topics: &[(String, i64)]) -> Html {
     html! { section {
         h2 { "Busiest topics" }
         @if topics.is_empty() { p.none { "No records were written in the last minute." } } @else {
@@ -333,7 +333,7 @@ fn view_busiest(topics: &[(String, i64)]) -> Markup {
     } }
 }
 
-fn disk(broker: &Broker) -> Markup {
+fn disk(broker: &Broker) -> Html {
     match (broker.disk_used, broker.disk_total) {
         (Some(used), Some(total)) => html! {
             meter min="0" max=(total) value=(used) high=(total * 9 / 10) aria-label="disk usage" {}

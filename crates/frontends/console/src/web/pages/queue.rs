@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::extract::Path;
 use client::{Resource, SharePartition};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -164,7 +164,7 @@ fn locked(partitions: &[SharePartition]) -> Vec<Locked> {
     all
 }
 
-fn view(context: &RequestContext, queue: &Queue, page: &Page) -> Markup {
+fn view(context: &RequestContext, queue: &Queue, page: &Page) -> Html {
     let Page { figures, details, .. } = page;
     html! {
         header { h1 { (queue.name()) } }
@@ -194,7 +194,7 @@ fn view(context: &RequestContext, queue: &Queue, page: &Page) -> Markup {
     }
 }
 
-fn numbers(it: &Figures, dead_letters: Option<i64>) -> Markup {
+fn numbers(it: &Figures, dead_letters: Option<i64>) -> Html {
     html! {
         dl.numbers {
             @match it.counts.ready {
@@ -213,7 +213,7 @@ fn numbers(it: &Figures, dead_letters: Option<i64>) -> Markup {
     }
 }
 
-fn partitions(partitions: &[Partition]) -> Markup {
+fn partitions(partitions: &[Partition]) -> Html {
     html! {
         table {
             thead { tr { th { "Topic" } th.number { "Partition" } th.number { "Ready" } th.number { "In flight" } th.number { "Delayed" } th.number { "Failed" } th {} } }
@@ -230,7 +230,7 @@ fn partitions(partitions: &[Partition]) -> Markup {
     }
 }
 
-fn workers(workers: &[Worker]) -> Markup {
+fn workers(workers: &[Worker]) -> Html {
     html! {
         @if !workers.is_empty() {
             h2 { "Workers" }
@@ -244,7 +244,7 @@ fn workers(workers: &[Worker]) -> Markup {
     }
 }
 
-fn in_flight(locked: &[Locked]) -> Markup {
+fn in_flight(locked: &[Locked]) -> Html {
     html! {
         @if !locked.is_empty() {
             h2 { "In flight" }

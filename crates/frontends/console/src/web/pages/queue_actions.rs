@@ -3,7 +3,7 @@
 use admin::{AmqpQueue, Queue};
 use axum::extract::Path;
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::topic::{Confirmed, confirm};
@@ -29,7 +29,7 @@ pub(super) async fn find(context: &RequestContext, Path(path): Path<QueuePath>) 
 }
 
 /// Returns the replay form and the links to the other actions, for the queue's page.
-pub(super) fn view(context: &RequestContext, queue: &Queue) -> Markup {
+pub(super) fn view(context: &RequestContext, queue: &Queue) -> Html {
     let url = queue_url(queue);
     html! {
         @if !queue.is_temporary() {

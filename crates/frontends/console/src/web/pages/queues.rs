@@ -8,7 +8,7 @@ use axum::extract::Query;
 use client::Client;
 use futures::future::join_all;
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use super::queue_figures::Figures;
@@ -99,7 +99,7 @@ async fn row(
 }
 
 /// Returns the heading and the tabs. `current` is the URL of the selected tab.
-pub(super) fn heading(current: &str) -> Markup {
+pub(super) fn heading(current: &str) -> Html {
     html! {
         header { h1 { "Queues" } a.button href="/new/queue" { "New queue" } }
         nav.tabs aria-label="Queues" { @for (url, label) in TABS {
@@ -108,7 +108,7 @@ pub(super) fn heading(current: &str) -> Markup {
     }
 }
 
-fn view(queues: &Queues, listed: &Listed) -> Markup {
+fn view(queues: &Queues, listed: &Listed) -> Html {
     let has_vhosts = queues.queues.iter().any(|row| row.figures.vhost.as_ref().is_some_and(|vhost| vhost != "/"));
     html! {
         (heading("/queues"))
@@ -135,7 +135,7 @@ fn view(queues: &Queues, listed: &Listed) -> Markup {
     }
 }
 
-fn view_row(Row { queue, figures: it, dead_letters }: &Row, has_vhosts: bool) -> Markup {
+fn view_row(Row { queue, figures: it, dead_letters }: &Row, has_vhosts: bool) -> Html {
     html! { tr {
         td { a href=(it.url) { (queue) } }
         @if has_vhosts { td { (it.vhost.as_deref().unwrap_or("/")) } }

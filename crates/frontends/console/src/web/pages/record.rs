@@ -7,7 +7,7 @@ use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::topic::heading;
 use crate::web::browse::content::{Content, hex};
@@ -67,7 +67,7 @@ async fn neighbor(reader: &mut TopicReader, partition: i32, range: (i64, i64), n
     Some(scan.run(RemainingRanges(BTreeMap::from([(partition, range)]))).await.ok()?.rows.first()?.offset)
 }
 
-fn view(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
+fn view(topic: &str, query: &RecordQuery, row: &Row) -> Html {
     let url = record_url(topic, row.partition, row.offset);
     let header = |content: &Content| {
         html! {
@@ -99,7 +99,7 @@ fn view(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
     }
 }
 
-fn view_part(row: &Row, which: Part) -> Markup {
+fn view_part(row: &Row, which: Part) -> Html {
     let Some((shown, raw)) = row.shown(which).zip(row.raw(which)) else {
         let tombstone = ". This record is a tombstone: it removes its key from a compacted topic.";
         return html! { h2 { (which.label()) } p.none { "none" @if which == Part::Value { (tombstone) } } };

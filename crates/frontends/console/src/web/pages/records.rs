@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::extract::{Path, Query};
 use client::{Outcome, Topic};
 use http_common::{Failure, HttpResult, RequestContext, queue_source};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use super::topic::{heading, tabs};
@@ -132,7 +132,7 @@ async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Re
     })
 }
 
-fn view_queue(topic: &Topic, source: &str) -> Markup {
+fn view_queue(topic: &Topic, source: &str) -> Html {
     html! {
         (heading(topic, html! {}))
         (tabs(topic, ""))
@@ -144,7 +144,7 @@ fn view_queue(topic: &Topic, source: &str) -> Markup {
     }
 }
 
-fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup {
+fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Html {
     let hint = "Search keys, values and headers";
     let fields = [
         ("JSON fields", "filter", &query.filter, "amount > 100 and customer.id = 7"),
@@ -191,7 +191,7 @@ fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup
     }
 }
 
-fn view(query: &RecordQuery, found: &Records) -> Markup {
+fn view(query: &RecordQuery, found: &Records) -> Html {
     // A list of the newest records shows new ones as they come. A search and its further pages stay as they are.
     let is_live = !found.is_search && query.left.is_empty() && query.until.is_empty() && query.order.is_empty();
     let with_columns = |names: Vec<&String>| {
@@ -249,7 +249,7 @@ fn view(query: &RecordQuery, found: &Records) -> Markup {
     }
 }
 
-fn line(found: &Records, query: &RecordQuery, row: &Row) -> Markup {
+fn line(found: &Records, query: &RecordQuery, row: &Row) -> Html {
     html! {
         tr {
             td { (date_time(row.timestamp)) }

@@ -3,7 +3,7 @@
 use admin::SchemaError;
 use axum::extract::{Path, Query};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use schemas::{Format, NewSchema, Registry, Selector, Shown, Verdict};
 use serde::Deserialize;
 use serde_json::json;
@@ -47,7 +47,7 @@ pub(crate) async fn form(context: RequestContext, Query(mut draft): Query<Draft>
     context.show("New schema", &(), |()| view(&context, &draft, html! {}))
 }
 
-fn view(context: &RequestContext, draft: &Draft, result: Markup) -> Markup {
+fn view(context: &RequestContext, draft: &Draft, result: Html) -> Html {
     html! {
         h1 { "New schema" }
         div #preview role="status" { (result) }

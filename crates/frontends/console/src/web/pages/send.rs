@@ -6,7 +6,7 @@ use admin::{queue_of_dead_letter, take_dead_letter};
 use axum::extract::{Path, Query};
 use client::{Producer, ProducerOptions, Record, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::ErrorCode;
 use schemas::{Registry, Selector, Shown, Version};
 use serde::Deserialize;
@@ -103,7 +103,7 @@ pub(crate) async fn form(
     })
 }
 
-fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &Registry) -> Markup {
+fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &Registry) -> Html {
     let row = source.map(|it| &it.original.row);
     let draft = row.map(|row| Draft::of(row, [prefill.key_as, prefill.value_as])).unwrap_or_default();
     let format = |part| format_choice(&topic.name, part, draft.field(part).1, row, registry);
@@ -141,7 +141,7 @@ fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &
 }
 
 /// Offers a sample of a format's schema. The script can insert it into the field, and replaces it when the format changes.
-fn sample(which: Part, format: &str, registry: &Registry) -> Markup {
+fn sample(which: Part, format: &str, registry: &Registry) -> Html {
     let text = sample_text(format, registry);
     html! { details.sample id={ (which.name()) "_format-sample" } hidden[text.is_none()] {
         summary data-field=(which.name()) { "Start with a sample " (which.name()) }
@@ -155,7 +155,7 @@ fn sample_text(format: &str, registry: &Registry) -> Option<String> {
 }
 
 /// Returns the choice of a format. If `selected` is empty, the default is the topic's latest schema, or else text.
-fn format_choice(topic: &str, which: Part, selected: &str, original: Option<&Row>, registry: &Registry) -> Markup {
+fn format_choice(topic: &str, which: Part, selected: &str, original: Option<&Row>, registry: &Registry) -> Html {
     let subject = format!("{topic}-{}", which.name());
     let versions = registry.versions(&subject, Shown::Live).unwrap_or_default();
     // Consumers look up an id in the default context, so subjects of other contexts are not offered.

@@ -4,7 +4,7 @@ use admin::plain_value;
 use axum::extract::{Path, Query};
 use client::{Resource, Setting, SettingChange, SettingSource};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
@@ -93,7 +93,7 @@ async fn rows(context: &RequestContext, resource: &Resource, listed: &Listed) ->
     Ok(rows)
 }
 
-fn table(context: &RequestContext, rows: &[Row], listed: &Listed) -> Markup {
+fn table(context: &RequestContext, rows: &[Row], listed: &Listed) -> Html {
     html! {
         (listed.form("a setting"))
         @if rows.is_empty() { p.none { @if listed.find.is_empty() { "No setting is overridden." } @else { "No setting matches this filter." } } }
@@ -116,7 +116,7 @@ fn table(context: &RequestContext, rows: &[Row], listed: &Listed) -> Markup {
 }
 
 /// Returns the form that changes one setting.
-fn change(context: &RequestContext, row: Option<&Row>) -> Markup {
+fn change(context: &RequestContext, row: Option<&Row>) -> Html {
     html! {
         form.change method="post" {
             (token(context))
@@ -153,7 +153,7 @@ async fn change_one(
     base_url: &str,
 ) -> HttpResult {
     let value = plain_value(&params.name, &params.value);
-    let change = SettingChange { name: params.name, value: Some(value).filter(|_| params.remove.is_none()) };
+    let change = SettingChange { name: params.name, value: params.remove.is_none().then_some(value) };
     context.client.change_settings(resource, &[change], false).await?;
     context.done(base_url)
 }

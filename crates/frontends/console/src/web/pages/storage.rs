@@ -2,7 +2,7 @@
 
 use client::{Client, Cluster};
 use futures::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Serialize;
 
 use crate::web::format::{size, span};
@@ -48,7 +48,7 @@ pub(super) async fn fetch(client: &Client, cluster: &Cluster) -> Vec<Storage> {
     all
 }
 
-pub(super) fn view(brokers: &[Storage]) -> Markup {
+pub(super) fn view(brokers: &[Storage]) -> Html {
     let known = || brokers.iter().filter(|it| it.error.is_none());
     html! {
         @if !brokers.is_empty() { h2 #storage { "Backups and tiered storage" } }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use admin::SchemaError;
 use axum::extract::{Path, Query};
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use schemas::{Format, Json, Reference, Registry, Selector, Shown, Version};
 use serde::{Deserialize, Serialize};
 use similar::algorithms::{Capture, Replace, myers};
@@ -113,7 +113,7 @@ fn diff(old: &[String], new: &[String]) -> Vec<String> {
     lines
 }
 
-fn view(it: &Subject<'_>, compatibility: &Markup) -> Markup {
+fn view(it: &Subject<'_>, compatibility: &Html) -> Html {
     let label =
         |version: &i32| html! { "Version " (version) @if it.deleted_versions.contains(version) { " (deleted)" } };
     // A reference without a context is in the context of its subject.

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use schemas::{Change as SchemaChange, Json, Level, Registry, Shown};
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +69,7 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
 }
 
 /// Explains the rule of a subject, or the default rule if `subject` is empty, and offers to change it.
-pub(super) fn compatibility_form(context: &RequestContext, registry: &Registry, subject: &str) -> Markup {
+pub(super) fn compatibility_form(context: &RequestContext, registry: &Registry, subject: &str) -> Html {
     let current = registry.level(subject).name();
     let is_inherited = !subject.is_empty() && registry.settings(subject, false).is_err();
     let earlier = if current.ends_with("_TRANSITIVE") { "all earlier versions" } else { "the previous version" };

@@ -9,7 +9,7 @@ use axum::Extension;
 use axum::extract::{Path, Query};
 use client::{GroupListing, OffsetAt, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::History;
@@ -29,7 +29,7 @@ const PARTS: [(&str, &str); 4] =
     [("", "Records"), ("/partitions", "Partitions"), ("/readers", "Consumers"), ("/settings", "Settings")];
 
 /// Returns the heading that all pages of a topic share.
-pub(super) fn heading(topic: &Topic, action: Markup) -> Markup {
+pub(super) fn heading(topic: &Topic, action: Html) -> Html {
     html! {
         header {
             h1 { a href={ "/topics/" (part(&topic.name)) } { (topic.name) } }
@@ -38,7 +38,7 @@ pub(super) fn heading(topic: &Topic, action: Markup) -> Markup {
     }
 }
 
-pub(super) fn tabs(topic: &Topic, here: &str) -> Markup {
+pub(super) fn tabs(topic: &Topic, here: &str) -> Html {
     html! {
         nav.tabs aria-label="Topic sections" {
             @for (suffix, name) in PARTS {
@@ -104,7 +104,7 @@ pub(crate) async fn partitions(
     context.show(&name, &found, |found| view_partitions(&context, &topic, found, &listed))
 }
 
-fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions, listed: &Listed) -> Markup {
+fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions, listed: &Listed) -> Html {
     html! {
         (heading(topic, html! {}))
         (tabs(topic, "/partitions"))
@@ -215,7 +215,7 @@ pub(crate) async fn readers(
 }
 
 /// Names the queues and the registry that depend on a topic. They commit no offsets in it, so it would otherwise look unused.
-async fn dependents(context: &RequestContext, topic: &str) -> Result<Markup, Failure> {
+async fn dependents(context: &RequestContext, topic: &str) -> Result<Html, Failure> {
     let sources = sources_of_queues(&context.client, &context.client.topics().await?).await;
     let link = |queue: &str| html! { a href={ "/queues/" (part(queue)) } { (queue) } };
     let of_amqp = AmqpQueue::of_topic(&context.client, topic).await.unwrap_or_default();
@@ -251,7 +251,7 @@ impl Confirmed {
 }
 
 /// Returns the confirmation form for an action that can't be undone.
-pub(super) fn confirm(context: &RequestContext, name: &str, what: &str, about: Markup, button: &str) -> Markup {
+pub(super) fn confirm(context: &RequestContext, name: &str, what: &str, about: Html, button: &str) -> Html {
     html! {
         h1 { (what) }
         (about)

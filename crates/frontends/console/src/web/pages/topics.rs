@@ -6,7 +6,7 @@ use admin::sources_of_queues;
 use axum::extract::Query;
 use client::{Client, NewTopic, OffsetAt, Topic, TopicPartition};
 use http_common::{HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::{Change, optional};
@@ -134,7 +134,7 @@ pub(super) fn written_since(
     written
 }
 
-fn view(topics: &Topics, listed: &Listed) -> Markup {
+fn view(topics: &Topics, listed: &Listed) -> Html {
     html! {
         header {
             h1 { "Topics" }

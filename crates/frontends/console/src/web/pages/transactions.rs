@@ -2,7 +2,7 @@
 
 use client::Transaction;
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::Change;
@@ -46,7 +46,7 @@ pub(crate) async fn show(context: RequestContext) -> HttpResult {
     context.show("Transactions", &all, |all| view(&context, all, missing))
 }
 
-fn view(context: &RequestContext, all: &[Open], missing: Option<String>) -> Markup {
+fn view(context: &RequestContext, all: &[Open], missing: Option<String>) -> Html {
     html! {
         h1 { "Open transactions" }
         p.none { "An open transaction blocks read_committed consumers at its first record. Transactions usually end \

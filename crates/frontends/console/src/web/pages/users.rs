@@ -4,7 +4,7 @@ use admin::{find_user, remove_user};
 use axum::extract::{Path, Query};
 use client::{Client, ClientError};
 use http_common::{Failure, HttpResult, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::ErrorCode;
 use security::{Acl, AclFilter, Pattern};
 use serde::Serialize;
@@ -77,7 +77,7 @@ fn describe(rule: &Acl) -> String {
     format!("{} {} {} {}{all}{from}", rule.permission.name(), rule.operation.name(), rule.resource.name(), rule.name)
 }
 
-fn view(context: &RequestContext, it: &Users, listed: &Listed) -> Markup {
+fn view(context: &RequestContext, it: &Users, listed: &Listed) -> Html {
     html! {
         header { h1 { "Users" } a.button href="/users/new" { "New user" } }
         @if it.others.is_none() {
@@ -103,7 +103,7 @@ fn view(context: &RequestContext, it: &Users, listed: &Listed) -> Markup {
     }
 }
 
-fn rule_list(context: &RequestContext, rules: &[Rule]) -> Markup {
+fn rule_list(context: &RequestContext, rules: &[Rule]) -> Html {
     html! {
         @if rules.is_empty() { p.none { "No ACLs: this user is a super user, or has no permissions." } } @else {
             ul.rules { @for rule in rules { li { (rule.rule) " " (remove_form(context, &rule.acl)) } } }

@@ -108,13 +108,11 @@ impl Protocols<'_> {
             let batches = vec![one.with_acknowledge_types(vec![kind.unwrap() as i8 + 1])];
             let partition = AcknowledgePartition::default().with_partition_index(partition.index);
             let partitions = vec![partition.with_acknowledgement_batches(batches)];
-            let acknowledge = ShareAcknowledgeRequest {
-                group_id,
-                member_id,
-                share_session_epoch: -1,
-                topics: vec![AcknowledgeTopic::default().with_topic_id(topic.id.0).with_partitions(partitions)],
-                ..ShareAcknowledgeRequest::default()
-            };
+            let acknowledge = ShareAcknowledgeRequest::default()
+                .with_group_id(group_id.map(Into::into))
+                .with_member_id(member_id)
+                .with_share_session_epoch(-1)
+                .with_topics(vec![AcknowledgeTopic::default().with_topic_id(topic.id.0).with_partitions(partitions)]);
             let response = connection.call(2, &acknowledge).await.or(Err("no response"))?;
             check(response.error_code)?;
             response.responses.iter().flat_map(|it| &it.partitions).try_for_each(|it| check(it.error_code))?;
