@@ -15,7 +15,7 @@ const MIN_BACKOFF: Duration = Duration::from_secs(2);
 fn start_with_quotas(quotas: &str) -> Broker {
     let broker = launch().set("quota.window.num", 2).start().unwrap();
     Program::from(jvm_of_tools())
-        .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
+        .args(["org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
         .args(["--entity-type", "users", "--entity-default"])
         .args(["--add-config", quotas])
         .run();

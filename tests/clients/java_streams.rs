@@ -30,7 +30,11 @@ fn kafka_streams_groups_describes_an_application_and_moves_it_once_it_has_stoppe
     let listed = groups("--list --state");
     assert_eq!(rows(&listed, group), words(&format!("{group} Stable")), "{listed}");
     let described = groups(&format!("--describe --group {group} --state"));
-    assert_eq!(rows(&described, group), words(&format!("{group} {} (1) Stable 1", broker.address())), "{described}");
+    assert_eq!(
+        rows(&described, group),
+        words(&format!("{group} {} (1) sticky Stable 1", broker.address())),
+        "{described}"
+    );
     let described = groups(&format!("--describe --group {group}"));
     assert!(rows(&described, group).contains(&words(&format!("{group} {from} 0 0"))[0]), "{described}");
     let members = groups(&format!("--describe --group {group} --members"));

@@ -128,7 +128,7 @@ fn kafkas_tools_make_users_and_rules() {
         ("--entity-type clients --entity-name web", "consumer_byte_rate=2048.0"),
         ("--entity-type ips --entity-default", "connection_creation_rate=100.0"),
     ] {
-        let configs = || Program::from(jvm_of_tools()).arg("kafka.admin.ConfigCommand");
+        let configs = || Program::from(jvm_of_tools()).arg("org.apache.kafka.tools.ConfigCommand");
         run(configs(), &format!("--alter {of} --add-config {quota}"));
         let described = run(configs(), &format!("--describe {of}"));
         assert!(described.contains(quota), "{described}");

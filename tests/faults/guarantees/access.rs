@@ -174,7 +174,7 @@ fn quotas_delay_writes_and_reads() {
         let mut broker = with_all_ports(Broker::launch()).set("quota.window.num", 2).start().unwrap();
         prepare(&broker, "");
         Program::from(jvm_of_tools())
-            .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
+            .args(["org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
             .args(
                 "--entity-type users --entity-default --add-config producer_byte_rate=10000,consumer_byte_rate=10000"
                     .split(' '),
@@ -202,7 +202,7 @@ fn a_worker_over_the_quota_of_its_client_id_waits_before_it_takes_a_message() {
     command(&broker, "queue create jobs --lock 3s").run();
     command(&broker, "queue send jobs").input(format!("{}\n", "x".repeat(60_000)).repeat(2)).run();
     Program::from(jvm_of_tools())
-        .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
+        .args(["org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
         .args("--entity-type clients --entity-name tidelog --add-config consumer_byte_rate=10000".split(' '))
         .run();
     let begun = Instant::now();

@@ -44,7 +44,8 @@ func starts(ctx context.Context, topic string) {
 		{kgo.NewOffset().AfterMilli(1009), 5}, // partition 0 has the even milliseconds
 		{kgo.NewOffset().At(1000), 0},         // out of range: back to the reset offset, the start
 	} {
-		client := newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: start.offset}}))
+		client := newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: start.offset}}),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		records := take(ctx, client, int(10-start.first))
 		client.Close()
 		check.Equal(records[0].Offset, start.first)

@@ -114,9 +114,9 @@ async function groups(admin) {
   await admin.deleteConsumerGroupOffsets({ groupId, topics: [{ name: topic, partitionIndexes: [0] }] });
   assert.deepEqual(await committed(), [8n]);
 
-  const { id, state, groupType } = (await admin.listGroups({ states: ["EMPTY"] })).get(groupId);
-  assert.deepEqual([id, state, groupType], [groupId, "EMPTY", "classic"]);
-  assert.ok(!(await admin.listGroups({ states: ["STABLE"] })).has(groupId));
+  const { id, state, groupType } = (await admin.listGroups({ states: ["Empty"] })).get(groupId);
+  assert.deepEqual([id, state, groupType], [groupId, "Empty", "classic"]);
+  assert.ok(!(await admin.listGroups({ states: ["Stable"] })).has(groupId));
   assert.ok(!(await admin.listGroups({ types: ["consumer"] })).has(groupId));
   await admin.deleteGroups({ groups: [groupId] });
   assert.ok(!(await admin.listGroups()).has(groupId));
@@ -133,7 +133,7 @@ async function members(admin) {
 
   const described = (await admin.describeGroups({ groups: [groupId] })).get(groupId);
   const [member] = described.members.values();
-  assert.deepEqual([described.state, member.clientId, [...member.assignments.values()]], ["STABLE", "walk", [{ topic, partitions: [0] }]]);
+  assert.deepEqual([described.state, member.clientId, [...member.assignments.values()]], ["Stable", "walk", [{ topic, partitions: [0] }]]);
   assert.ok((await refusal(admin.deleteGroups({ groups: [groupId] }))).includes("NON_EMPTY_GROUP"));
   const returned = new Promise((resolve) => consumer.once("consumer:group:join", resolve));
   await admin.removeMembersFromConsumerGroup({ groupId, members: [{ memberId: member.id, reason: "sent away" }] });

@@ -26,7 +26,7 @@ walk(async (admin) => {
   };
   const look = async () => {
     const group = (await admin.describeGroups({ groups: [groupId] })).get(groupId);
-    assert.deepEqual([group.state, group.protocolType, group.protocol, group.members.size], ["STABLE", "consumer", "roundrobin", 3]);
+    assert.deepEqual([group.state, group.protocolType, group.protocol, group.members.size], ["Stable", "consumer", "roundrobin", 3]);
     assert.deepEqual([...group.members.values()].filter(({ groupInstanceId }) => groupInstanceId !== null).length, 1);
   };
   const send = (messages) =>
