@@ -315,9 +315,7 @@ fn the_tool_for_share_groups_shows_moves_and_deletes_them() {
     create_topic(&topic, 1, &mut tools);
     kcat(&broker).args(["-P", "-t", &topic]).input("one\ntwo\nthree\n").run();
     let earliest = "--add-config share.auto.offset.reset=earliest";
-    tools.run(&format!(
-        "org.apache.kafka.tools.ConfigCommand @ --alter --entity-type groups --entity-name {group} {earliest}"
-    ));
+    tools.run(&format!("ConfigCommand @ --alter --entity-type groups --entity-name {group} {earliest}"));
     let consumed =
         tools.run(&format!("consumer.ConsoleShareConsumer @ --topic {topic} --group {group} --max-messages 2"));
     assert!(consumed.ends_with("one\ntwo\nProcessed a total of 2 messages\n"), "{consumed}");

@@ -13,7 +13,7 @@ fn kafka_configs_changes_settings_of_topics_brokers_and_subscriptions() {
     let mut tools = Tools::new(&broker);
     let topic = unique("configured");
     create_topic(&topic, &mut tools);
-    let mut configs = |arguments: &str| tools.run(&format!("org.apache.kafka.tools.ConfigCommand @ {arguments}"));
+    let mut configs = |arguments: &str| tools.run(&format!("ConfigCommand @ {arguments}"));
     configs(&format!("--alter --topic {topic} --add-config retention.ms=5000,cleanup.policy=[compact,delete]"));
     let shown = configs(&format!("--describe --topic {topic}"));
     assert!(shown.contains("retention.ms=5000") && shown.contains("cleanup.policy=compact,delete"), "{shown}");

@@ -90,7 +90,7 @@ fn a_run_that_is_killed_between_two_batches_continues_with_batches_of_another_si
     let expected = without_offsets(target, 0);
     // With this quota, the source would take minutes for all records.
     let mut tools = Tools::at(source.clone());
-    let quota = "org.apache.kafka.tools.ConfigCommand @ --alter --entity-type clients --entity-default";
+    let quota = "ConfigCommand @ --alter --entity-type clients --entity-default";
     tools.run(&format!("{quota} --add-config producer_byte_rate=1000"));
     let mut killed = command(target, ROLLBACK).spawn();
     tidelog(source, "consume orders --from-beginning --count 10");

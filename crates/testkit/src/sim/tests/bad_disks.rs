@@ -149,17 +149,20 @@ fn status_names_a_frozen_broker_although_a_hung_one_keeps_the_controller_from_fe
 fn no_broker_names_a_leader_that_has_lost_its_majority() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(5).await;
-        all_down(&context.fleet.nodes()[3..], Down::Kill).await;
+        let addresses = context.fleet.addresses();
+        let first = metadata(&context, &addresses[0]).await.topics.remove(0).partitions.remove(0);
+        let mut followers = first.replica_nodes;
+        followers.retain(|id| *id != first.leader_id);
+        let nodes: Vec<_> = followers.iter().map(|id| context.fleet.nodes()[id.0 as usize - 1].clone()).collect();
+        assert_eq!(nodes.len(), 2);
+        all_down(&nodes, Down::Kill).await;
         sleep(BALANCING_TIME).await;
-        let mut offline = 0;
-        for address in &context.fleet.addresses()[..3] {
+        for (_, address) in (1..).zip(addresses).filter(|(id, _)| followers.iter().all(|dead| dead.0 != *id)) {
             for partition in metadata(&context, address).await.topics.iter().flat_map(|topic| &topic.partitions) {
-                let has_majority = partition.replica_nodes.iter().filter(|id| id.0 <= 3).count() >= 2;
+                let has_majority = partition.replica_nodes.iter().filter(|id| !followers.contains(id)).count() >= 2;
                 assert_eq!(partition.leader_id.0 > 0, has_majority, "{address}: {partition:?}");
-                offline += usize::from(!has_majority && partition.replica_nodes[0].0 <= 3);
             }
         }
-        assert!(offline > 0);
     });
 }
 
