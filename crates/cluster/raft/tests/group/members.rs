@@ -62,17 +62,19 @@ async fn the_same_members_again_are_nothing_to_do() {
 async fn a_new_leader_changes_members_once_it_has_committed_an_entry() {
     let mut cluster = Cluster::start().await;
     let (old, _) = cluster.leader().await;
+    // The next leader gets its lease before this member has caught up.
+    let (new, behind) = (old % 3 + 1, (old + 1) % 3 + 1);
+    cluster.board.cut_off(behind);
+    cluster.brokers[&old].write(0..10).await;
+    sleep(Duration::from_secs(1)).await;
     cluster.start_broker(4, &SimDisk::new(4)).await;
     cluster.board.delay(Duration::from_millis(100));
+    cluster.board.heal();
     cluster.board.cut_off(old);
     let (voters, learners) = (cluster.voters(&[1, 2, 3]), cluster.voters(&[4]));
-    let change = async |broker| {
-        while let Err(ChangeError::NotLeader { .. }) = cluster.group(broker).set_members(&voters, &learners).await {
-            sleep(Duration::from_millis(1)).await;
-        }
-        broker
-    };
-    let new = tokio::select! { biased; new = change(old % 3 + 1) => new, new = change((old + 1) % 3 + 1) => new };
+    while let Err(ChangeError::NotLeader { .. }) = cluster.group(new).set_members(&voters, &learners).await {
+        sleep(Duration::from_millis(1)).await;
+    }
     assert_eq!(cluster.group(new).members().learners, learners);
     cluster.stop().await;
 }
