@@ -192,7 +192,16 @@ impl List {
 impl Delete {
     async fn delete(&self, client: Client) -> Result<(), Failure> {
         self.confirm.ask(&format!("This deletes the topics and all their records: {}", self.topics.join(", ")))?;
-        let failed = |err| NotDeleted::new(matches!(err, ClientError::UnknownTopic { .. }), err);
+        let failed = |err| match err {
+            ClientError::UnknownTopic { topic, nearest } => NotDeleted::Missing(Failure::from(match nearest {
+                Some(near) if near == topic => {
+                    format!("the topic '{topic}' is already deleted; a new one has its name")
+                }
+                Some(near) => format!("there is no topic '{topic}'; did you mean '{near}'?"),
+                None => format!("there is no topic '{topic}'; `tidelog topic list` lists all topics"),
+            })),
+            err => NotDeleted::Failed(err.into()),
+        };
         let delete = async |name: &str| client.delete_topic(name).await.map_err(failed);
         self.if_exists.delete_each(self.output, "topic", &self.topics, delete).await
     }

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use disk::Disk;
 use journal::Journal;
+use model::Mutex;
 use tokio::sync::Notify;
 
 /// The disk space and journal size that decide if produce is admitted. The free space is measured now and then.
@@ -26,6 +27,8 @@ pub struct DiskSpace {
     max_live_bytes: u64,
     /// True while the disk has too little free space.
     full: AtomicBool,
+    /// The [journal's error](Journal::file_error) at the last measurement. It is treated like a full disk.
+    journal_error: Mutex<Option<String>>,
     /// True while the journal is too large.
     behind: AtomicBool,
     /// The free bytes at the last measurement, less those that were admitted since. Without this count, the writes to a
@@ -38,8 +41,8 @@ pub struct DiskSpace {
 impl DiskSpace {
     /// Creates the state for the disk of `dir`. Nothing is admitted before the first [measurement](Self::measure).
     pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, reserve_bytes: u64, max_live_bytes: u64) -> Self {
-        let (full, behind, free_bytes, became_full) = Default::default();
-        DiskSpace { disk, dir, reserve_bytes, max_live_bytes, full, behind, free_bytes, became_full }
+        let (full, journal_error, behind, free_bytes, became_full) = Default::default();
+        DiskSpace { disk, dir, reserve_bytes, max_live_bytes, full, journal_error, behind, free_bytes, became_full }
     }
 
     /// Reserves space for `bytes` that a leader proposes. `live_bytes` is the size of the journal's live entries.
@@ -50,7 +53,10 @@ impl DiskSpace {
         if self.is_behind(live_bytes) {
             Err(format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20))
         } else if self.is_full() || !self.take(bytes, self.reserve_bytes) {
-            Err(format!("less than {} MiB are free on the broker's disk", self.reserve_bytes >> 20))
+            Err(match &*self.journal_error.lock() {
+                Some(_) => "the broker's journal can't make its next file".to_owned(),
+                None => format!("less than {} MiB are free on the broker's disk", self.reserve_bytes >> 20),
+            })
         } else {
             Ok(())
         }
@@ -119,6 +125,7 @@ impl DiskSpace {
     pub fn measure(&self, journal: &Journal) -> Option<u64> {
         match self.disk.available_bytes(&self.dir) {
             Ok(available) => {
+                *self.journal_error.lock() = journal.file_error();
                 self.set_available(available, journal.out_of_space());
                 Some(available)
             }
@@ -145,10 +152,15 @@ impl DiskSpace {
         if full != self.full.swap(full, Ordering::Relaxed) {
             if full {
                 self.became_full.notify_one();
-                tracing::error!(
-                    reserve_bytes = self.reserve_bytes,
-                    "the disk is full; produce requests are rejected until there is free space"
-                )
+                match &*self.journal_error.lock() {
+                    Some(error) => {
+                        tracing::error!(error, "the journal has no next file; produce requests are rejected")
+                    }
+                    None => tracing::error!(
+                        reserve_bytes = self.reserve_bytes,
+                        "the disk is full; produce requests are rejected until there is free space"
+                    ),
+                }
             } else {
                 tracing::info!("the disk has free space again")
             }

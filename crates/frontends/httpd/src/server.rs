@@ -13,11 +13,6 @@ use crate::routes::Site;
 use crate::scrape::Scrape;
 use crate::serve::serve;
 
-/// The bounds for the maximum number of connections. Between them, the port gets half of the file descriptors that are
-/// meant for clients.
-const MIN_CONNECTIONS: usize = 64;
-const MAX_CONNECTIONS: usize = 4096;
-
 /// The listen backlog: the number of connections that may wait to be accepted.
 const BACKLOG: u32 = 4096;
 
@@ -59,8 +54,8 @@ impl HttpPort {
         let address = HostPort { host: host.to_owned(), port };
         let bound = sockets.iter().filter_map(|socket| socket.local_addr().ok());
         let is_public = bound.into_iter().any(|address| !address.ip().is_loopback());
-        let limit = Descriptors::within(env.descriptors, Memory::new(config, env).threads).connections / 2;
-        let connections = Connections::new(limit.clamp(MIN_CONNECTIONS, MAX_CONNECTIONS));
+        let descriptors = Descriptors::within(env.descriptors, Memory::new(config, env).threads);
+        let connections = Connections::new(descriptors.http_connections);
         for socket in sockets {
             model::spawn(accept(Acceptor::new(socket), https.clone(), site.clone(), connections.clone()));
         }

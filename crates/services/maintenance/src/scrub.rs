@@ -149,6 +149,12 @@ impl Scrub<'_> {
                 self.save().await;
             }
             let Searched { next, corruption } = self.search_segment(id, offset).await?;
+            if let Some(LogError::Io { source, .. }) = &corruption
+                && disk::is_out_of_descriptors(source)
+            {
+                self.pause(CHECK_INTERVAL).await?;
+                continue;
+            }
             if let Some(reason) = corruption {
                 tracing::warn!(partition = %id, %reason, "the scrub found corruption");
                 let from = if let LogError::Corrupt { from, .. } = reason { from } else { offset };

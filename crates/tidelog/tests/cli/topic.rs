@@ -51,7 +51,7 @@ fn a_failed_creation_or_lookup_is_reported_with_a_hint() {
     let unknown =
         "there is no topic 'ordesr'; did you mean 'orders'? otherwise create it with `tidelog topic create ordesr`";
     assert_eq!(fail(at, &["topic", "describe", "ordesr"]), unknown);
-    assert_eq!(fail(at, &["topic", "delete", "ordesr"]), unknown);
+    assert_eq!(fail(at, &["topic", "delete", "ordesr"]), "there is no topic 'ordesr'; did you mean 'orders'?");
     let setting = fail(at, &["topic", "create", "x", "--set", "retention.mss=1"]);
     assert!(setting.contains("retention.mss"), "{setting}");
     let replicas = fail(at, &["topic", "create", "x", "--replication-factor", "3"]);

@@ -92,3 +92,20 @@ async fn a_wrong_leader_epoch_is_corrected_though_no_checksum_of_kafka_covers_it
     assert!(read() == good && broker.broker.maintenance.corrupt_records().is_empty());
     broker.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_search_waits_while_no_file_can_be_opened() {
+    let disk = SimDisk::new(0);
+    let (broker, ..) = with_records(&disk).await;
+    next_search(&broker).await;
+    broker.stop().await;
+    let (broker, _) = start(&disk).await;
+    disk.fail_opens("00000000000000000000.log", u32::MAX);
+    let finished = async || broker.broker.metrics.snapshot().await.work.scrubbed_ms;
+    let before = finished().await;
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!((finished().await, broker.broker.health.problems().await.len()), (before, 0));
+    disk.heal();
+    next_search(&broker).await;
+    broker.stop().await;
+}

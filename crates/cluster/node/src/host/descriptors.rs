@@ -19,6 +19,10 @@ const RESERVED_SHARE: usize = 100;
 /// The maximum number of segments that are open at a time. Each may be mapped twice, and the kernel allows 65,530 maps.
 const MAX_SEGMENTS: usize = 16_384;
 
+/// The HTTP port gets a quarter of the connections, within these bounds.
+const MIN_HTTP_CONNECTIONS: usize = 64;
+const MAX_HTTP_CONNECTIONS: usize = 4096;
+
 /// The number of connections below which a broker logs a warning at start.
 const FEW_CONNECTIONS: usize = 1000;
 
@@ -49,8 +53,10 @@ pub(super) fn max_cores(limit: usize) -> usize {
 pub struct Descriptors {
     /// The maximum number of segments that are open at a time.
     pub(crate) segments: usize,
-    /// The maximum number of clients that are connected at a time.
+    /// The maximum number of clients that are connected at a time, on all ports except the HTTP port.
     pub connections: usize,
+    /// The same for the HTTP port. It has its own share, so that it answers health checks while the others are full.
+    pub http_connections: usize,
 }
 
 impl Descriptors {
@@ -61,7 +67,9 @@ impl Descriptors {
         let remaining = limit.saturating_sub(reserved);
         let half = remaining / 2;
         let segments = (half - index_descriptors(half)).clamp(1, MAX_SEGMENTS);
-        Descriptors { segments, connections: remaining.saturating_sub(segments + index_descriptors(segments)) }
+        let all = remaining.saturating_sub(segments + index_descriptors(segments));
+        let http_connections = (all / 4).clamp(MIN_HTTP_CONNECTIONS, MAX_HTTP_CONNECTIONS);
+        Descriptors { segments, connections: all.saturating_sub(http_connections), http_connections }
     }
 
     /// Logs a warning if only few clients can connect.
@@ -93,18 +101,19 @@ mod tests {
     #[test]
     fn files_and_clients_share_what_there_is() {
         let shares = |limit| {
-            let Descriptors { segments, connections } = Descriptors::within(limit, 2);
-            (segments, connections)
+            let Descriptors { segments, connections, http_connections } = Descriptors::within(limit, 2);
+            (segments, connections, http_connections)
         };
-        assert_eq!(shares(1024), (361, 418));
-        assert_eq!(shares(20_000), (9644, 9900));
-        assert_eq!(shares(1 << 20), (16_384, 1_021_451));
-        assert_eq!(shares(100), (1, 0));
+        assert_eq!(shares(1024), (361, 314, 104));
+        assert_eq!(shares(20_000), (9644, 7425, 2475));
+        assert_eq!(shares(1 << 20), (16_384, 1_017_355, 4096));
+        assert_eq!(shares(100), (1, 0, 64));
     }
 
     #[test]
     fn many_cores_take_up_to_half_of_a_low_limit() {
-        let Descriptors { segments, connections } = Descriptors::within(1024, max_cores(1024));
-        assert_eq!((max_cores(1024), segments + index_descriptors(segments) + connections), (16, 512));
+        let Descriptors { segments, connections, http_connections } = Descriptors::within(1024, max_cores(1024));
+        let shared = segments + index_descriptors(segments) + connections + http_connections;
+        assert_eq!((max_cores(1024), shared), (16, 512));
     }
 }

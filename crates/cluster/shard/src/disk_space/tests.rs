@@ -45,6 +45,8 @@ fn a_full_disk_has_room_again_when_it_has_a_little_more_than_the_reserve() {
     assert!(admits(&room, 0, 1));
     room.set_available(34 * MIB, true);
     assert!(!admits(&room, 0, 1), "the journal gets no file");
+    *room.journal_error.lock() = Some("Permission denied".to_owned());
+    assert_eq!(room.admit(0, 1).unwrap_err(), "the broker's journal can't make its next file");
 }
 
 #[test]
