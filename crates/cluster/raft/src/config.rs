@@ -106,6 +106,11 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns the bytes of unanswered proposals above which proposers wait.
+    pub(crate) fn budget_bytes(&self) -> usize {
+        self.proposal_budget_bytes.min(self.max_proposed_bytes)
+    }
+
     /// Returns the settings of a group whose only voter is this broker.
     pub fn single(group: RaftGroupId, me: MemberId) -> Self {
         let bootstrap = BTreeSet::from([me]);

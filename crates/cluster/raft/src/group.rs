@@ -13,11 +13,8 @@ use journal::{EntryId, Journal};
 use model::{Executor, RaftGroupId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 
-use crate::core::{self, OutcomeSender, Proposed, Running, Written};
+use crate::core::{self, ENTRY_OVERHEAD_BYTES, OutcomeSender, Proposed, Running, Written};
 use crate::{Config, LogSummary, ProposeError, RaftError, StateMachine, Status};
-
-/// Bytes that each proposal takes from the budget besides its payload, to account for its queue slots and its channel.
-const PROPOSAL_OVERHEAD_BYTES: usize = 256;
 
 /// The handle of one Raft group on this broker. Clones are cheap. The group runs on its own worker, and ends when all
 /// handles are dropped.
@@ -50,7 +47,7 @@ impl<S: StateMachine> Group<S> {
         executor: Arc<dyn Executor>,
     ) -> Result<Self, RaftError> {
         let (group, limit) = (config.group, config.max_proposed_bytes);
-        let budget_bytes = config.proposal_budget_bytes.min(limit);
+        let budget_bytes = config.budget_bytes();
         let running = core::start(config, journal.clone(), core::erase(machine), executor).await?;
         let budget = Arc::new(Semaphore::new(budget_bytes));
         let shared = Shared { group, journal, limit, budget_bytes, budget, running };
@@ -58,14 +55,14 @@ impl<S: StateMachine> Group<S> {
     }
 
     /// Queues one entry; entries keep the order of these calls. Waits while the group's budget of bytes is used up,
-    /// unless this member loses its majority meanwhile.
+    /// or the journal is behind by as much, unless this member loses its majority meanwhile.
     ///
     /// The cache of recent entries keeps the payload. So the payload must own its bytes, and not be a slice of a larger
     /// buffer.
     pub async fn propose(&self, payload: Bytes) -> Result<Proposal<S::Response>, ProposeError> {
         let shared = &*self.shared;
         let group = shared.group;
-        let bytes = payload.len() + PROPOSAL_OVERHEAD_BYTES;
+        let bytes = payload.len() + ENTRY_OVERHEAD_BYTES;
         if bytes > shared.limit {
             return Err(ProposeError::TooLarge { group, bytes, limit: shared.limit });
         }
@@ -73,9 +70,10 @@ impl<S: StateMachine> Group<S> {
         self.admit()?;
         let journal = shared.journal.clone();
         let ended = || ended(group, &journal);
-        let permit = match shared.budget.clone().try_acquire_many_owned(bytes as u32) {
-            Ok(permit) => permit,
-            Err(_) => Box::pin(self.wait_for_budget(bytes as u32)).await?,
+        let free = shared.budget.clone().try_acquire_many_owned(bytes as u32).ok();
+        let permit = match free.filter(|_| !shared.running.shared.is_journal_behind()) {
+            Some(permit) => permit,
+            None => Box::pin(self.wait_for_budget(bytes as u32)).await?,
         };
         let (sender, written) = oneshot::channel();
         let answer = OutcomeSender { sender, permit };
@@ -88,7 +86,11 @@ impl<S: StateMachine> Group<S> {
     async fn wait_for_budget(&self, bytes: u32) -> Result<OwnedSemaphorePermit, ProposeError> {
         let ended = || ended(self.shared.group, &self.shared.journal);
         let mut status = self.status();
-        let mut permit = pin!(self.shared.budget.clone().acquire_many_owned(bytes));
+        let mut permit = pin!(async {
+            let permit = self.shared.budget.clone().acquire_many_owned(bytes).await;
+            self.running().shared.wait_for_journal().await;
+            permit
+        });
         loop {
             self.admit()?;
             tokio::select! {

@@ -1,6 +1,6 @@
 //! The requests that wait for the writer, in the order in which they must be written.
 //!
-//! The queue itself has no limit. The budgets of the callers, one for each Raft group (see `raft`), limit the payload
+//! The queue itself has no limit. The flow control of each Raft group (see `raft`) limits the payload
 //! bytes in it. A group has only one vote or purge waiting at a time. A new committed id replaces the one that waits.
 //! [`Queue::bytes`] returns the current payload bytes.
 

@@ -81,7 +81,6 @@ impl State {
         }
         let response = match &entry.payload {
             Payload::Proposed(bytes) => Some(self.machine.apply(id, bytes)?),
-            Payload::Stored => unreachable!("the bytes are read before an entry is applied"),
             Payload::Blank => {
                 self.machine.term_started(id);
                 None

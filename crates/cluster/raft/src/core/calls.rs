@@ -143,7 +143,12 @@ async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Re
     Ok(match request {
         Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,
-        Request::Append(append) => full_disk::append(raft, shared, append).await?,
+        Request::Append(append) => {
+            let applied_end = shared.count_received(&append.entries);
+            let reply = full_disk::append(raft, shared, append).await?;
+            shared.wait_for_apply(applied_end).await?;
+            reply
+        }
         Request::TransferLeadership(transfer) => {
             shared.lease.end(transfer.term_vote); // so that this member may vote for the next leader at once
             let answer = raft.handle_transfer_leader(messages::transfer_leader_request(transfer)).await?;

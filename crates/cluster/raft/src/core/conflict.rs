@@ -15,7 +15,8 @@ use crate::transport::{Append, Request};
 /// leader that this member knows of.
 pub(super) fn contradicts(log: &GroupLog, followed: Option<LeaderProcess>, request: &Request) -> bool {
     let state = log.state();
-    let Some(committed) = state.committed else { return false };
+    // An installed snapshot purges the log, but saves no commit index.
+    let Some(committed) = state.committed.max(state.purged) else { return false };
     let conflicts = |theirs: EntryId| {
         let is_other = theirs.index <= committed.index && log.entry_id(theirs.index).is_some_and(|ours| ours != theirs);
         is_other || !fit_one_log(committed, theirs)

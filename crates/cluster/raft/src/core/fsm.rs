@@ -18,7 +18,7 @@ use super::applier::{Applier, State};
 use super::encoding::encode_stored_membership;
 use super::log_store::{LogStore, READ_BYTES, next_index};
 use super::shared::SharedMember;
-use super::types::{EntryResponse, LogId, Offer, Payload, Snapshot, SnapshotMeta, StoredMembership, Types, entry_id};
+use super::types::{EntryResponse, LogId, Offer, Snapshot, SnapshotMeta, StoredMembership, Types, entry_id};
 use crate::Applied;
 
 /// The last entry in a checkpoint, or the error.
@@ -100,11 +100,8 @@ impl RaftStateMachine<Types> for Machine {
         while !entries.is_done() {
             let (mut piece, mut bytes) = (Vec::new(), 0);
             while bytes < READ_BYTES
-                && let Some((mut entry, responder)) = entries.next().await.transpose()?
+                && let Some((entry, responder)) = entries.next().await.transpose()?
             {
-                if let Payload::Stored = entry.payload {
-                    entry = self.log.read(entry.id.index..entry.id.index + 1).await?.remove(0);
-                }
                 bytes += entry.memory_bytes();
                 piece.push((entry, responder));
             }

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::{Failure, Raft, SharedMember, lease};
 use crate::transport::{Append, Appended, Reply};
 
-/// The delay of a refusal. The leader sends the entries again as soon as it has the reply.
+/// The delay of a refusal. The leader sends the entries again soon after the reply.
 const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Answers an append. If there is no space for its entries, it counts as a heartbeat.

@@ -56,8 +56,8 @@ pub(super) async fn transfer_leadership(
     timeout(time_limit, elected).await.unwrap_or(Err(ChangeError::TimedOut { group }))
 }
 
-/// Ends a leader's `term` by a vote for its successor, unless it has ended within the time limit. openraft never cancels a
-/// transfer. So the leader would neither lead nor stand again, although it may have the only log that can win.
+/// Ends a leader's `term` by a vote for its successor, unless it has ended within the time limit. Without its election
+/// timer, openraft never cancels a transfer. So the leader would neither lead nor stand again, although it may have the only log that can win.
 async fn step_down_after(time_limit: Duration, raft: Raft, term: u64, successor: MemberId) {
     sleep(time_limit).await;
     let last_log_id = raft.data_metrics().borrow_watched().last_log;

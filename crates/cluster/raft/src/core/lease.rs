@@ -17,10 +17,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::encoding::decode_vote;
-use super::types::log_id;
 use super::{Failure, Raft, SharedMember, is_in_lease, messages};
 use crate::MemberId;
-use crate::transport::{Append, Appended, ElectionRequest, Reply, TermVote};
+use crate::transport::{Append, ElectionRequest, Reply, TermVote};
 
 /// How long a voter waits to learn for itself that its leader's lease has ended. All members learn this within
 /// milliseconds, but the candidate's request may arrive first.
@@ -87,25 +86,11 @@ pub(super) fn granted(raft: &Raft, shared: &SharedMember) -> Option<(TermVote, I
     Some((leader, heard + Duration::from_millis(shared.timings.election_max_ms)))
 }
 
-/// Passes an append to openraft, which responds once all earlier entries are on the disk. A heartbeat is answered before
-/// that, if the entry that it follows is on the disk already.
+/// Passes an append to openraft, which responds once the entries up to its last one are on the disk. So a heartbeat does not
+/// wait for later entries.
 pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -> Result<Reply, Failure> {
-    let leader = messages::vote(append.term_vote);
-    let may_overtake = append.entries.is_empty()
-        && shared.log.has_unwritten()
-        && append.previous.is_none_or(|id| shared.log.entry_id(id.index) == Some(id))
-        && raft.watch_log_progress().get().is_some_and(|flushed| {
-            flushed.vote.leader_id == leader.leader_id && flushed.last_log_id >= append.previous.map(log_id)
-        });
     shared.heard(&append);
-    let appended = raft.append_entries(messages::append_request(append)?);
-    // openraft runs this after the append, and after each vote that came before it.
-    let still_follows = raft.with_raft_state(move |state| *state.vote_ref() == leader);
-    tokio::select! {
-        biased;
-        appended = appended => Ok(messages::append_reply(&appended?)),
-        Ok(true) = still_follows, if may_overtake => Ok(Reply::Append(Appended::All)),
-    }
+    Ok(messages::append_reply(&raft.append_entries(messages::append_request(append)?).await?))
 }
 
 /// Answers a request for a pre-vote, which changes nothing here, and does not wait for the disk.

@@ -11,22 +11,16 @@ use futures::Stream;
 use journal::{Entry, EntryId, GroupLog};
 use model::Executor;
 use openraft::entry::RaftEntry;
-use openraft::errors::LeaderChanged;
-use openraft::storage::{
-    IOFlushed, LeaderBoundedStreamError, LeaderBoundedStreamResult, LogState, RaftLogReader, RaftLogStorage,
-};
+use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
 use super::SharedMember;
 use super::encoding::{decode_membership, decode_vote, encode_membership, encode_vote};
-use super::types::{Candidate, LogEntry, LogId, Payload, Types, Vote, entry_id, log_id};
+use super::types::{LogEntry, LogId, Payload, Types, Vote, entry_id, log_id};
 
 /// Payload bytes read from the journal at once. A replay holds this much in memory, and lets the group's other tasks
 /// run after each piece, which takes some milliseconds to apply.
 pub(super) const READ_BYTES: usize = 1024 * 1024;
-
-/// The maximum size of an entry that stays in memory while it waits to be applied.
-const MAX_WAITING_ENTRY_BYTES: usize = 16 * 1024;
 
 /// A cheap handle on the group's part of the journal. openraft has one for the log, and one in each task that reads the
 /// log.
@@ -110,50 +104,19 @@ impl RaftLogReader<Types> for LogStore {
                 let id = self.log.entry_id(start).unwrap_or(EntryId { index: start, ..EntryId::default() });
                 Ok(vec![LogEntry { id: log_id(id), payload: Payload::Blank }])
             }
+            // A new leader has truncated the log during the read.
+            Err(_) if self.log.entry_id(start).is_none() => Ok(Vec::new()),
             read => read,
         }
     }
 
-    /// Streams the entries that are to be applied. openraft collects a thousand or more of them in advance. So they are read
-    /// piece by piece, and large ones are left in the journal until their turn.
+    /// Streams the entries that are to be applied, piece by piece. openraft would read all of them at once.
     async fn entries_stream<B>(&mut self, range: B) -> impl Stream<Item = io::Result<LogEntry>> + Send
     where
         B: RangeBounds<u64> + Clone + Debug + Send,
     {
         let pieces = Pieces { store: self.clone(), rest: self.bounds(range), piece: Vec::new().into_iter() };
-        let shrink = |entry: LogEntry| match entry.memory_bytes() {
-            ..=MAX_WAITING_ENTRY_BYTES => entry,
-            _ => LogEntry { payload: Payload::Stored, ..entry },
-        };
-        futures::stream::unfold(
-            pieces,
-            move |mut pieces| async move { Some((pieces.next().await?.map(shrink), pieces)) },
-        )
-    }
-
-    /// Streams the entries that are to be replicated, piece by piece as above. The stream ends when `leader` no longer
-    /// leads.
-    async fn leader_bounded_stream<B>(
-        &mut self,
-        leader: Candidate,
-        range: B,
-    ) -> impl Stream<Item = LeaderBoundedStreamResult<Types>> + Send
-    where
-        B: RangeBounds<u64> + Clone + Debug + Send,
-    {
-        let pieces = Pieces { store: self.clone(), rest: self.bounds(range), piece: Vec::new().into_iter() };
-        futures::stream::unfold(Some(pieces), move |pieces| async move {
-            let mut pieces = pieces?;
-            let entry = pieces.next().await?;
-            // The vote is checked after the read: if `leader` leads now, it also led during the read.
-            match pieces.store.vote() {
-                Ok(Some(vote)) if vote.committed && vote.leader_id == leader => {
-                    Some((entry.map_err(LeaderBoundedStreamError::IoError), Some(pieces)))
-                }
-                Ok(vote) => Some((Err(LeaderChanged::new(leader, vote).into()), None)),
-                Err(error) => Some((Err(LeaderBoundedStreamError::IoError(error)), None)),
-            }
-        })
+        futures::stream::unfold(pieces, |mut pieces| async move { Some((pieces.next().await?, pieces)) })
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -229,8 +192,13 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = LogEntry> + Send,
         I::IntoIter: Send,
     {
-        let entries = entries.into_iter().map(to_journal).collect();
-        self.log.append(entries, Box::new(move |done| flushed.io_completed(done)));
+        let entries: Vec<Entry> = entries.into_iter().map(to_journal).collect();
+        let (shared, bytes) = (self.shared.clone(), self.shared.flow.begin_write(&entries));
+        let finish = move |done| {
+            shared.flow.finish_write(bytes);
+            flushed.io_completed(done);
+        };
+        self.log.append(entries, Box::new(finish));
         Ok(())
     }
 
@@ -290,7 +258,6 @@ pub(super) fn next_index(entries: &[LogEntry]) -> u64 {
 
 pub(super) fn to_journal(entry: LogEntry) -> Entry {
     let (kind, payload) = match entry.payload {
-        Payload::Stored => unreachable!("only entries that are to be applied lose their bytes"),
         Payload::Blank => (Entry::BLANK, Bytes::new()),
         Payload::Proposed(bytes) => (Entry::NORMAL, bytes),
         Payload::Membership(membership) => (Entry::MEMBERSHIP, encode_membership(&membership)),

@@ -19,7 +19,7 @@
 //! | `conflict` | detects a leader that lacks committed entries |
 //! | `leadership_transfer` | leadership transfer, the leader's lease, and the state of the members |
 //! | `lease` | the follower's side of a lease: heartbeats that renew it, and votes that must wait for it |
-//! | `full_disk` | a follower that has no space for entries |
+//! | `flow_control`, `full_disk` | a member whose disk is slow; a follower that has no space for entries |
 //! | `change`, `stopped` | membership changes; the membership of a member that is not started |
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
 //! | `catch_up`, `install_snapshot` | purging the journal, and installing a snapshot: the leader's side; the follower's side |
@@ -33,6 +33,7 @@ mod conflict;
 mod election;
 mod encoding;
 mod erased;
+mod flow_control;
 mod follower_lag;
 mod fsm;
 mod full_disk;
@@ -56,6 +57,7 @@ use journal::EntryId;
 use crate::ProposeError;
 pub(crate) use encoding::{encode_followed, encode_later};
 pub(crate) use erased::erase;
+pub(crate) use flow_control::ENTRY_OVERHEAD_BYTES;
 pub(crate) use leadership_transfer::{followers, is_in_lease, majority, members, reach};
 pub(crate) use shared::SharedMember;
 pub use stopped::{force_voters, stored_members};

@@ -81,8 +81,8 @@ impl Peer {
         Ok(appended)
     }
 
-    /// Returns how many of an append's first entries the member probably has, if they are large. A new leader does not
-    /// know the members' logs, and openraft finds their ends by sending the entries of earlier terms again.
+    /// Returns how many of an append's first entries the member probably has, if they are large. If a member lacks
+    /// a new leader's last entries, openraft searches for the end of its log by sending entries of earlier terms again.
     pub(super) fn probably_stored(&self, append: &Append) -> Option<usize> {
         let count = append.entries.partition_point(|entry| entry.id.term < append.term_vote.term);
         let bytes: usize = append.entries[..count].iter().map(|entry| entry.payload.len()).sum();

@@ -11,6 +11,7 @@ use model::{Cadence, Clock, Histogram, Mutex, RaftGroupId, TimerDelay};
 use tokio::time::Instant;
 
 use super::backlog::Backlog;
+use super::flow_control::FlowControl;
 use super::follower_lag::FollowerLag;
 use super::install_snapshot::Installation;
 use super::lease::Lease;
@@ -69,6 +70,7 @@ pub(crate) struct SharedMember {
     /// True once the error about a missed repair (see `has_missed_repair`) has been logged.
     has_logged_missed_repair: AtomicBool,
     pub(super) backlog: Arc<Backlog>,
+    pub(super) flow: FlowControl,
     /// Apply durations, with one sample for each batch of committed entries.
     pub(crate) applies: Histogram,
 }
@@ -104,6 +106,7 @@ impl SharedMember {
             contradicted: AtomicBool::new(false),
             has_logged_missed_repair: AtomicBool::new(false),
             backlog: Arc::default(),
+            flow: FlowControl::new(config.budget_bytes()),
             applies: Histogram::default(),
         }
     }

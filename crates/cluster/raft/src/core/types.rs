@@ -189,8 +189,6 @@ pub(crate) enum Payload {
     Proposed(Bytes),
     /// A new membership.
     Membership(Arc<Membership>),
-    /// A committed proposal that waits to be applied, and whose bytes are only in the journal.
-    Stored,
 }
 
 impl RaftPayload for Payload {
@@ -212,7 +210,7 @@ impl RaftPayload for Payload {
     fn get_membership(&self) -> Option<Membership> {
         match self {
             Payload::Membership(membership) => Some(Membership::clone(membership)),
-            Payload::Blank | Payload::Proposed(_) | Payload::Stored => None,
+            Payload::Blank | Payload::Proposed(_) => None,
         }
     }
 }
@@ -221,7 +219,6 @@ impl Display for Payload {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Payload::Blank => f.write_str("blank"),
-            Payload::Stored => f.write_str("stored"),
             Payload::Proposed(bytes) => write!(f, "{} bytes", bytes.len()),
             Payload::Membership(membership) => write!(f, "{membership}"),
         }

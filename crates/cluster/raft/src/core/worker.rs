@@ -28,17 +28,13 @@ use crate::{Config, MemberId, RaftError, Status, Timings};
 
 /// The pauses before the next calls to a member that can't be reached, in the notation of openraft's configuration.
 const BACK_OFF: &str = "20ms 40ms ... 320ms";
-/// The maximum number of messages queued to openraft's core. The byte budget for proposals runs out long before, so
-/// this limit only bounds other calls.
-const MAX_QUEUED_CALLS: u64 = 1 << 20;
+/// The maximum number of messages queued to openraft's core, and to its state machine. The core answers no heartbeat while it
+/// waits for such a queue, so [`flow_control`](super::flow_control) and the budget for proposals must run out long before.
+const MAX_QUEUED_MESSAGES: u64 = 1 << 20;
 
 /// The maximum number of entries in one append. The payloads are already bounded by the size of one log read. This
 /// limit bounds the rest of the append.
 const MAX_ENTRIES_PER_APPEND: u64 = 4096;
-
-/// The maximum number of commits that wait for the state machine, besides the 1,024 entries that openraft reads ahead. A
-/// follower that applies slowly then confirms slowly too, so that it has little left to apply if it is elected.
-const MAX_UNAPPLIED_COMMITS: u64 = 128;
 
 /// The maximum time for the journal to write what an earlier run of the group has queued.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,9 +46,9 @@ const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 /// a new one by then.
 const CUT_OFF_AFTER: Duration = Duration::from_millis(500);
 
-/// openraft's election timeout in milliseconds. Its timer is off, so this only limits how long it waits for a vote, and
-/// for the disk of the member that is to take over a leadership.
-const VOTE_TIMEOUT_MS: u64 = 30_000;
+/// openraft's election timeout in milliseconds. Its timer is off, so this only limits how long it waits for the disk of the
+/// member that is to take over a leadership, and how long it accepts proposals without hearing from a majority.
+const ELECTION_TIMEOUT_MS: u64 = 30_000;
 
 /// The maximum number of callers that wait for one checkpoint. Callers take turns, so there is more than one only if
 /// earlier callers stopped waiting.
@@ -222,8 +218,8 @@ fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft:
         enable_elect: false,
         enable_heartbeat: false,
         enable_pre_vote: Some(false),
-        election_timeout_min: VOTE_TIMEOUT_MS,
-        election_timeout_max: VOTE_TIMEOUT_MS + 1,
+        election_timeout_min: ELECTION_TIMEOUT_MS,
+        election_timeout_max: ELECTION_TIMEOUT_MS + 1,
         // openraft only logs a heartbeat that takes longer. `Network` ends it.
         heartbeat_interval: timings.election_min_ms,
         // A leader that openraft makes step down would not call `SharedMember::end_own_lease`. `change::set_members`
@@ -239,8 +235,8 @@ fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft:
         // Callers ask for checkpoints, and only `catch_up::purge` purges the log after them.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        api_channel_size: Some(MAX_QUEUED_CALLS),
-        state_machine_channel_size: Some(MAX_UNAPPLIED_COMMITS),
+        api_channel_size: Some(MAX_QUEUED_MESSAGES),
+        state_machine_channel_size: Some(MAX_QUEUED_MESSAGES),
         max_payload_entries: MAX_ENTRIES_PER_APPEND,
         ..openraft::Config::default()
     };

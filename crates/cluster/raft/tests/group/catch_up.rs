@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use disk::SimDisk;
+use raft::EntryId;
+use raft::transport::{Append, Request, TermVote};
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
@@ -245,5 +247,26 @@ async fn a_follower_that_takes_the_state_is_not_outrun_by_checkpoints() {
     }
     assert_all_have(&cluster, written).await;
     assert!(installed(&cluster, away) <= 2, "{}", installed(&cluster, away));
+    cluster.stop().await;
+}
+
+/// The others have returned from old copies of their disks, and no entry has followed the snapshot.
+#[tokio::test(start_paused = true)]
+async fn a_follower_stops_when_a_later_leader_lacks_the_entries_of_its_snapshot() {
+    let (mut cluster, leader, away, disk) = one_behind(1).await;
+    cluster.start_broker(away, &disk).await;
+    assert_all_have(&cluster, 200).await;
+    cluster.board.cut_off(away);
+    let term = cluster.group(leader).status().borrow().term + 1;
+    let append = Append {
+        term_vote: TermVote { term, candidate: cluster.voter(leader), elected: true },
+        incarnation: 0,
+        needed_from: 0,
+        previous: Some(EntryId { term, node: leader, index: 100 }),
+        entries: vec![],
+        committed: None,
+    };
+    cluster.group(away).receive(cluster.voter(away), Request::Append(append)).await.unwrap_err();
+    assert!(cluster.group(away).is_contradicted());
     cluster.stop().await;
 }

@@ -13,7 +13,10 @@ use model::{Clock, Mutex, RaftGroupId, TimerDelay};
 use raft::transport::{
     Call, Request, Transport, Unreachable, decode_reply, decode_request, encode_reply, encode_request,
 };
-use raft::{CatchUp, ChangeError, Config, Fetching, Group, Kept, MAX_RETAINED_BYTES, MemberId, RaftError, Status};
+use raft::{
+    CatchUp, ChangeError, Config, Fetching, Group, Kept, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, MemberId, RaftError,
+    Status,
+};
 
 use crate::support::{Broker, GROUP, History, Recorder, staged, voter};
 
@@ -238,6 +241,7 @@ pub(crate) struct Cluster {
     founders: i32,
     /// The setting for brokers that are started from now on.
     pub(crate) max_retained_bytes: u64,
+    budget_bytes: usize,
     /// Shared by all brokers, as they run on one machine.
     pub(crate) lateness: Arc<TimerDelay>,
     pub(crate) clock: Arc<ManualClock>,
@@ -259,10 +263,15 @@ impl Cluster {
 
     /// Starts a cluster whose journals keep this many bytes for members that are behind.
     pub(crate) async fn retaining(seed: u64, founders: i32, max_retained_bytes: u64) -> Cluster {
+        Cluster::with_limits(seed, founders, max_retained_bytes, MAX_PROPOSED_BYTES).await
+    }
+
+    /// Like [`Self::retaining`], with a budget for unanswered proposals.
+    pub(crate) async fn with_limits(seed: u64, founders: i32, max_retained_bytes: u64, budget_bytes: usize) -> Cluster {
         let (board, brokers, lives) = (Arc::default(), BTreeMap::new(), BTreeMap::new());
-        let lateness = Arc::default();
+        let (lateness, clock) = (Arc::default(), Arc::default());
         let mut cluster =
-            Cluster { board, brokers, lives, seed, founders, max_retained_bytes, lateness, clock: Arc::default() };
+            Cluster { board, brokers, lives, seed, founders, max_retained_bytes, budget_bytes, lateness, clock };
         for broker in 1..=founders {
             cluster.start_broker(broker, &SimDisk::new(broker as u64)).await;
         }
@@ -300,6 +309,7 @@ impl Cluster {
             catch_up: transport,
             incarnation: *life,
             max_retained_bytes: self.max_retained_bytes,
+            proposal_budget_bytes: self.budget_bytes,
             lateness: self.lateness.clone(),
             clock: self.clock.clone(),
             ..Config::single(GROUP, me)

@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::support::{GROUP, entries, open_journal};
 
 async fn force_voters(disk: &SimDisk, me: MemberId, voters: &BTreeSet<MemberId>) {
-    let journal = open_journal(disk).unwrap();
+    let journal = open_journal(disk, std::sync::Arc::new(model::Inline)).unwrap();
     raft::force_voters(&journal.group(GROUP), None, me, voters.clone()).await.unwrap();
     journal.shutdown().await;
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod crash;
 mod elections;
 mod fault;
+mod flow_control;
 mod heartbeats;
 mod lost_majority;
 mod members;

@@ -143,7 +143,7 @@ pub(crate) fn staged(offer: &[u8]) -> PathBuf {
     PathBuf::from(format!("staged-{}", offer[7]))
 }
 
-/// The thread of a state machine. It stands still while the value is true, as it would on a disk that hangs.
+/// The thread of a state machine or a journal. It stands still while the value is true, as it would on a disk that hangs.
 pub(crate) struct Worker(pub(crate) watch::Sender<bool>);
 
 impl Executor for Worker {
@@ -174,6 +174,7 @@ pub(crate) struct Broker {
     pub(crate) group: Group<Recorder>,
     pub(crate) history: Arc<Mutex<History>>,
     pub(crate) worker: Arc<Worker>,
+    pub(crate) journal_worker: Arc<Worker>,
 }
 
 impl Broker {
@@ -189,11 +190,12 @@ impl Broker {
     }
 
     pub(crate) async fn start_with(disk: &SimDisk, config: Config) -> Result<Broker, RaftError> {
-        let journal = open_journal(disk)?;
+        let journal_worker = Arc::new(Worker(watch::Sender::new(false)));
+        let journal = open_journal(disk, journal_worker.clone())?;
         let (machine, history) = Recorder::open(disk).map_err(failed)?;
         let worker = Arc::new(Worker(watch::Sender::new(false)));
         let group = Group::start(config, journal.clone(), machine, worker.clone()).await?;
-        Ok(Broker { disk: disk.clone(), journal, group, history, worker })
+        Ok(Broker { disk: disk.clone(), journal, group, history, worker, journal_worker })
     }
 
     /// Stops cleanly, without a checkpoint.
@@ -232,13 +234,12 @@ impl Broker {
     }
 }
 
-pub(crate) fn open_journal(disk: &SimDisk) -> Result<Journal, RaftError> {
+pub(crate) fn open_journal(disk: &SimDisk, executor: Arc<dyn Executor>) -> Result<Journal, RaftError> {
     // Small files, so that some thousand entries fill, purge and reuse several of them.
     let options =
         Options { file_bytes: 64 << 10, first_file_bytes: 16 << 10, cache_bytes: 64 << 10, ..Options::default() };
     let shared = Arc::new(disk.clone());
-    let (journal, _) =
-        Journal::open(shared, Path::new("journal"), [1; 16], options, Arc::new(Inline)).map_err(failed)?;
+    let (journal, _) = Journal::open(shared, Path::new("journal"), [1; 16], options, executor).map_err(failed)?;
     Ok(journal)
 }
 
