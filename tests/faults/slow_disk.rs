@@ -1,5 +1,7 @@
 //! A disk that is slow, or hangs.
 
+use std::time::Instant;
+
 use rdkafka::producer::Producer;
 use support::librdkafka::{create_replicated_topic, create_topic, flush, producer};
 use support::{LIMIT, Program};
@@ -47,7 +49,8 @@ fn a_hung_sync_is_reported_until_it_ends() {
 
 #[test]
 fn a_leader_that_hangs_on_a_segment_reports_it_and_lets_its_producer_go_to_the_next_leader() {
-    let mut cluster = Cluster::start(3).unwrap();
+    let launch = Broker::launch().set("replica.lag.time.max.ms", 600_000);
+    let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
     let address = cluster.addresses();
     create_replicated_topic(&address, "kept", 1, 3);
     // The request's own timeout must not be what ends the wait.
@@ -61,6 +64,36 @@ fn a_leader_that_hangs_on_a_segment_reports_it_and_lets_its_producer_go_to_the_n
     let strace = Fault::at("pwritev", 1).on(segments).blocks(leader.process().id());
     assert_eq!(kept.try_produce(&producer, 0, 5, 60_000), []);
     leader.process().wait_for_lines(PROBLEM, 1, LIMIT).unwrap();
+    let in_sync =
+        || producer.client().fetch_metadata(Some("kept"), LIMIT).unwrap().topics()[0].partitions()[0].isr().len();
+    let begun = Instant::now();
+    while in_sync() > 2 {
+        assert!(begun.elapsed() < LIMIT);
+    }
+    drop(strace);
+    kept.check(&address, 0);
+}
+
+#[test]
+fn a_leader_with_slow_writes_of_segments_reports_them_and_hands_over() {
+    let mut cluster = Cluster::start(3).unwrap();
+    let address = cluster.addresses();
+    create_replicated_topic(&address, "kept", 1, 3);
+    let (producer, mut kept) = (producer(&address, &[("enable.idempotence", "true")]), KeptRecords::of("kept"));
+    assert_eq!(kept.try_produce(&producer, 0, 5, 60_000), []);
+    let leader_id =
+        || producer.client().fetch_metadata(Some("kept"), LIMIT).unwrap().topics()[0].partitions()[0].leader();
+    let first = leader_id();
+    let leader = cluster.broker(first as usize);
+
+    let segments = named(&leader.data_dir().join("topics/kept"), ".log");
+    let strace = Fault::at("pwritev", 1).on(segments).slows_running(leader.process().id(), 1200);
+    let status = || Program::new(binary()).args(["cluster", "status", "--bootstrap", &address]).finish().stdout;
+    let begun = Instant::now();
+    while leader_id() == first || !status().contains("the disk is slow: a write of segments") {
+        assert!(begun.elapsed() < LIMIT, "{}", status());
+        assert_eq!(kept.try_produce(&producer, 0, 20, 60_000), []);
+    }
     drop(strace);
     kept.check(&address, 0);
 }

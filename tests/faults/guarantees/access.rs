@@ -244,7 +244,7 @@ fn an_acl_for_a_name_that_nothing_can_have_is_rejected() {
 #[tokio::test]
 async fn a_thawed_broker_rejects_a_key_that_was_revoked_meanwhile() {
     let mut cluster = Cluster::start_as(&[launch(), launch(), launch()]).unwrap();
-    for action in ["SendMessage", "PurgeQueue"] {
+    for action in ["SendMessage", "PurgeQueue", "ListQueues"] {
         let key = add_key(cluster.broker(1), "admin");
         let mut client = SqsClient::connect(&cluster.broker(3).sqs_address().unwrap(), "jobs").await.unwrap();
         client.key.clone_from(&key);

@@ -71,6 +71,8 @@ pub struct Node {
     pub(crate) is_removed: AtomicBool,
     /// Tells when this broker may have missed changes.
     pub(crate) lease: PauseLease,
+    /// See [`Node::sample_segment_wait`].
+    pub(crate) segment_wait: model::Mutex<std::time::Duration>,
     /// The free space that records may use.
     pub disk_space: Arc<DiskSpace>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.

@@ -143,6 +143,7 @@ impl Node {
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
             lease: PauseLease::default(),
+            segment_wait: model::Mutex::default(),
             disk_space: Arc::new(disk_space),
             controller_conflict: Stop::default(),
             stop: Stop::default(),

@@ -57,6 +57,11 @@ impl<S: StateMachine> Group<S> {
         self.running().shared.is_applying()
     }
 
+    /// Returns how long the state machine has had work without finishing any.
+    pub fn apply_stall(&self) -> Duration {
+        self.running().shared.backlog.stall()
+    }
+
     /// Returns a histogram of apply durations, with one sample for each batch of committed entries.
     pub fn apply_times(&self) -> Times {
         self.running().shared.applies.times()

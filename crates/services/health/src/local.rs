@@ -102,10 +102,11 @@ impl Health {
         if partitions > 0 {
             let count = leaderless.count();
             let all = served.len();
-            let what = format!("{count} of {all} shards on this broker have no leader, with {partitions} partitions");
+            let what =
+                format!("this broker follows no leader in {count} of its {all} shards, with {partitions} partitions");
             // Clients must still be sent here for the other shards.
             let effect = if count == all { Effect::Down } else { Effect::Limited };
-            found.push(Problem::new(effect, what, "`tidelog cluster status` shows the reason"));
+            found.push(Problem::new(effect, what, "see its other problems, and `tidelog cluster status`"));
         }
         let partitions: u32 = others.iter().map(|shard| shard.partitions).sum();
         if partitions > 0 {

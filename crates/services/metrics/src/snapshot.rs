@@ -127,7 +127,7 @@ impl Metrics {
             journal_live_bytes: self.journal.live_bytes(),
             has_failed_disk: failed || self.journal.failed(),
             io_wait: self.env.disk.io_wait(),
-            write_latency: self.journal.latency().mean(),
+            write_latency: self.write_latency(),
             disk: self.maintenance.disk_usage(),
             work: Work {
                 checkpoints: counters.checkpoints.times(),

@@ -9,8 +9,8 @@ use crate::image::{BrokerImage, ClusterImage};
 /// fenced again, to record that time.
 ///
 /// A broker whose data directory differs from the registered one must register again. The old registration is treated
-/// as offline once the new process has been live for a whole session timeout. Until then, the new process could be
-/// another machine that was given the same id by mistake.
+/// as offline once its process is known to be dead, or the new one has been live for a whole session timeout. Until then, the
+/// new process could be another machine that was given the same id by mistake.
 pub fn liveness(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i64) -> Vec<FenceBroker> {
     let change = |broker: &BrokerImage| {
         let seen = known.brokers.get(&broker.id)?;

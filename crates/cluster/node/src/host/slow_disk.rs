@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use journal::Latency;
+
 use crate::node::Node;
 use crate::problem::{Effect, Problem};
 
@@ -14,8 +16,39 @@ const STALLED: Duration = Duration::from_secs(3);
 /// The wait from which the broker is not ready. By then, clients' requests time out.
 const HUNG: Duration = Duration::from_secs(30);
 
+/// The weight of each sample in the mean wait for segments. At four samples per second, the mean reflects five seconds.
+const SAMPLE_WEIGHT: f64 = 0.05;
+
+/// The largest sample. A single one must not make the disk slow, since the process may have been frozen.
+const MAX_SAMPLE: Duration = Duration::from_secs(2);
+
 impl Node {
-    /// Returns a problem if a disk has not responded for a while, or if the journal's writes keep taking long.
+    /// Returns how long a shard has been waiting for its files, which may be on another disk than the journal. A wait counts
+    /// only as far as a call to a disk has taken that long too.
+    fn current_segment_wait(&self) -> Duration {
+        let stalls = self.shards.load().values().map(|here| here.shard.group().apply_stall()).max();
+        stalls.unwrap_or_default().min(self.env.disk.io_wait())
+    }
+
+    /// Returns the time that the next write is likely to take.
+    pub(crate) fn expected_write_time(&self) -> Duration {
+        let hung = Some(self.current_segment_wait()).filter(|wait| *wait >= SLOW);
+        self.journal.latency().expected().max(hung.unwrap_or(*self.segment_wait.lock()))
+    }
+
+    /// Updates the mean wait for segments. Call it four times per second.
+    pub(crate) fn sample_segment_wait(&self) {
+        let sample = self.current_segment_wait().min(MAX_SAMPLE);
+        let mut mean = self.segment_wait.lock();
+        *mean = mean.mul_f64(1.0 - SAMPLE_WEIGHT) + sample.mul_f64(SAMPLE_WEIGHT);
+    }
+
+    /// Returns the mean time for which recent writes have waited for the journal, or in a cluster for segments.
+    pub fn write_latency(&self) -> Duration {
+        self.journal.latency().mean().max(*self.segment_wait.lock())
+    }
+
+    /// Returns a problem if a disk has not responded for a while, or if writes keep taking long.
     pub fn slow_disk(&self) -> Option<Problem> {
         let latency = self.journal.latency();
         // A journal that waits for free space is reported as full.
@@ -28,11 +61,13 @@ impl Node {
                 "check the data and journal volumes, and the kernel's log; the broker continues when the disk responds",
             ));
         }
-        latency.is_slow().then(|| {
+        let mean = self.write_latency();
+        let what = if latency.is_slow() { "the journal" } else { "segments" };
+        (mean >= Latency::SLOW).then(|| {
             Problem::limited(
-                format!("the disk is slow: a write of the journal takes {} ms", latency.mean().as_millis()),
-                "check the journal's volume, its IOPS limit, and the kernel's log; meanwhile, brokers with faster disks lead \
-                 where they can",
+                format!("the disk is slow: a write of {what} takes {} ms", mean.as_millis()),
+                "check its volume, the IOPS limit, and the kernel's log; meanwhile, brokers with faster disks lead where they \
+                 can",
             )
         })
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, RaftGroupId, has_majority};
 use raft::MemberId;
 use shard::Shard;
 
@@ -22,6 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) async fn run(node: Arc<Node>) {
     let mut was_impaired = false;
     loop {
+        node.sample_segment_wait();
         node.links.set_condition(node.condition());
         // If all disks become slow at once, the others report that only a moment later.
         let is_impaired = node.links.impaired_brokers().contains(&node.id());
@@ -51,12 +52,13 @@ impl Node {
             || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
         Condition {
             rejects_writes,
+            has_failed_journal: self.journal.failed(),
             is_full,
             is_exhausted: self.disk_space.is_exhausted(),
             fails_reads: self.repair_requests.has_failures(),
             fails_copies: self.links.copies.cannot_store(),
             is_stopping: self.links.conditions.of(self.id()).is_stopping,
-            write_ms: rounded_ms(self.journal.latency().expected()),
+            write_ms: rounded_ms(self.expected_write_time()),
             stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
             conflicts,
         }
@@ -65,13 +67,16 @@ impl Node {
     /// Reserves disk space for a write to a shard that this broker leads.
     ///
     /// # Errors
-    /// The reason, if this broker can't write, or the shard has no majority without brokers whose disks are full. Records
-    /// would use up their reserve, which they need to delete old ones.
+    /// The reason, if this broker can't write, or the shard has no majority without brokers whose disks hang or are full.
+    /// Records would use up the reserve of a full disk, which it needs to delete old ones.
     pub fn reserve_space(&self, shard: &Shard, bytes: usize) -> Result<(), String> {
         if !shard.health().accepts_writes() {
             return Err(shard.health().reason());
         }
         self.disk_space.admit(self.journal.live_bytes(), bytes)?;
+        if self.waits_for_hung_disk(shard) {
+            return Err("too many replicas are offline or have a disk that hangs".to_owned());
+        }
         let full = self.needed_voters(shard, |condition| condition.is_full);
         if full.is_empty() {
             return Ok(());
@@ -84,6 +89,19 @@ impl Node {
     pub fn reserve_space_for_commit(&self, shard: &Shard, bytes: usize) -> bool {
         self.needed_voters(shard, |condition| condition.is_exhausted).is_empty()
             && self.disk_space.admit_from_reserve(bytes)
+    }
+
+    /// Returns true if a shard has no majority without another broker whose disk hangs. That one still answers heartbeats, so
+    /// the leader stays. A request that waited for a commit would block the others on its connection.
+    pub fn waits_for_hung_disk(&self, shard: &Shard) -> bool {
+        let hung = self.links.conditions.brokers(Condition::hangs);
+        if hung.is_empty() {
+            return false;
+        }
+        let voters = shard.group().members().all_voters();
+        let connected = self.links.connected(voters.clone());
+        let works = |it: &MemberId| *it == self.voter() || (connected.contains(it) && !hung.contains(&it.broker()));
+        connected.iter().any(|it| !works(it)) && !has_majority(&voters, works)
     }
 
     /// Returns a shard's other voters whose condition `matches`, unless a majority can write.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::read_mostly::ReadMostly;
 
-/// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
+/// The time of one write after which a disk counts as hung. It is twice the slowest sync that a cluster works with.
 pub(super) const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// The write latency from which a broker may be too slow to lead.
@@ -27,6 +27,8 @@ const SLOW_FACTOR: u64 = 4;
 pub(crate) struct Condition {
     /// True if the broker rejects records, for any reason.
     pub(crate) rejects_writes: bool,
+    /// True if its journal has failed. With other causes, some of its replicas may still follow their leaders.
+    pub(crate) has_failed_journal: bool,
     /// True if only the reserve of its disk is free.
     pub(crate) is_full: bool,
     /// True if less than half of that reserve is free.
@@ -37,7 +39,7 @@ pub(crate) struct Condition {
     pub(crate) fails_copies: bool,
     /// True if it is transferring its leaderships in order to exit.
     pub(crate) is_stopping: bool,
-    /// The latency of its journal, see [`rounded_ms`].
+    /// The latency of its writes, see [`rounded_ms`].
     pub(crate) write_ms: u64,
     /// The shards whose replicas there are stopped until they are replaced.
     pub(crate) stopped: BTreeSet<u32>,
@@ -58,6 +60,11 @@ impl Condition {
     /// Returns true if the broker's disk has failed or hangs.
     pub(crate) fn is_broken(&self) -> bool {
         (self.rejects_writes && !self.is_full) || self.fails_copies || self.hangs()
+    }
+
+    /// Returns true if the broker's replicas confirm no new records.
+    pub(crate) fn stores_nothing(&self) -> bool {
+        self.has_failed_journal || self.is_exhausted || self.hangs()
     }
 
     pub(crate) fn hangs(&self) -> bool {

@@ -186,9 +186,10 @@ impl Node {
     }
 
     /// Returns true if a replica is in sync, for clients and for `min.insync.replicas`. As in Kafka, a broker that is
-    /// not live leaves the in-sync replicas at once.
+    /// not live leaves the in-sync replicas at once. So does one that reports that it stores no entries.
     pub fn is_in_sync(&self, image: &ClusterImage, lead: &Lead, id: BrokerId) -> bool {
-        id == lead.leader || (lead.in_sync.contains(&id) && self.is_live(image, id))
+        let stores = || !self.links.conditions.of(id).stores_nothing();
+        id == lead.leader || (lead.in_sync.contains(&id) && self.is_live(image, id) && stores())
     }
 
     /// Returns true if clients may be sent to a broker: it is registered, not fenced, and has not said good-bye. The

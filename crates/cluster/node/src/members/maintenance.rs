@@ -9,7 +9,7 @@ use std::time::Duration;
 use controller::plan::{
     GroupSeen, Known, LeadershipTransfer, Policy, Seen, commands, leadership_transfers, unused_shards,
 };
-use controller::{ClusterImage, Command, ShardImage};
+use controller::{BrokerImage, ClusterImage, Command, ShardImage};
 use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
 use tokio::time::Instant;
@@ -25,6 +25,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a restarted StatefulSet pod must be up before it leads again. The pod has a new IP address, and Java
 /// clients cache the old one for 30 seconds.
 const STEADY_IN_STATEFUL_SET: Duration = Duration::from_secs(35);
+
+/// How far a member may be behind when it gets a leadership for balance. Writes pause until it has caught up, and an in-sync
+/// replica may be behind by `replica.lag.time.max.ms`.
+const MAX_SUCCESSOR_DELAY: Duration = Duration::from_secs(2);
 
 /// Periodically observes the cluster and executes the planned changes, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -127,7 +131,11 @@ fn log_change(command: &Command) {
 
 /// Executes those of the `wanted` leadership transfers in which this broker is the current leader.
 async fn transfer_leadership(node: &Node, wanted: Vec<LeadershipTransfer>) {
-    for LeadershipTransfer { shard, to, .. } in wanted.into_iter().filter(|it| it.from == node.id()) {
+    let is_close = |it: &LeadershipTransfer| {
+        let close = node.links.member(it.shard).map(|member| member.keeping_up(MAX_SUCCESSOR_DELAY));
+        close.into_iter().flatten().any(|member| member.broker() == it.to)
+    };
+    for LeadershipTransfer { shard, to, .. } in wanted.into_iter().filter(|it| it.from == node.id() && is_close(it)) {
         tracing::info!(%shard, %to, "leadership of a shard is transferred, for balance");
         node.links.transfer_leadership_to(shard, to).await;
     }
@@ -197,13 +205,17 @@ impl Observer {
             directory: Some(directory),
         };
         let down = |since, gone| Seen { silent: time(since), steady: Duration::ZERO, gone, directory: None };
-        let seen = |id: BrokerId| match states.get(&id) {
-            _ if id == node.id() => up(id, self.begun, node.meta.directory_id),
-            Some(PeerState::Up { identity, since }) => up(id, *since, identity.directory),
+        let seen = |known: &BrokerImage| match states.get(&known.id) {
+            _ if known.id == node.id() => up(known.id, self.begun, node.meta.directory_id),
+            Some(PeerState::Up { identity, since }) => {
+                // Another directory at the same address is no second machine, so the registered process has ended.
+                let gone = identity.directory != known.directory && known.cluster.as_ref() == Some(&identity.address);
+                Seen { gone, ..up(known.id, *since, identity.directory) }
+            }
             Some(PeerState::Down { since, gone, .. }) => down(*since, *gone),
             None => down(self.begun, false),
         };
-        image.brokers().map(|known| (known.id, seen(known.id))).collect()
+        image.brokers().map(|known| (known.id, seen(known))).collect()
     }
 }
 

@@ -311,13 +311,16 @@ impl Table {
     }
 
     /// Rejects a broker if another living process uses its node id. A process that was restarted on the same data
-    /// directory may replace its predecessor, since only one process can have the directory open.
+    /// directory may replace its predecessor, since only one process can have the directory open. And the process at the
+    /// broker's known address replaces one elsewhere, which has taken the id while the broker was unreachable.
     fn check_id(&self, identity: &Identity) -> Result<(), Rejection> {
         let Some(entry) = self.entries.get(&identity.broker) else { return Ok(()) };
         let Some(current) = entry.link.as_ref().filter(|link| !link.has_ended()) else { return Ok(()) };
         let current = current.identity();
         let was_replaced = entry.replaced.contains(&identity.incarnation); // then its data directory was copied
-        if current.directory != identity.directory || was_replaced { Err(in_use(&current)) } else { Ok(()) }
+        let is_owner = entry.address.as_ref() == Some(&identity.address) && current.address != identity.address;
+        let is_other = current.directory != identity.directory && !is_owner;
+        if is_other || was_replaced { Err(in_use(&current)) } else { Ok(()) }
     }
 
     /// Removes a connection that has ended.

@@ -70,6 +70,12 @@ async fn of_two_brokers_under_one_id_the_second_is_rejected_in_clear_words() {
     second.kill(&network);
     double.up(&first).await;
     assert_eq!(first.up(&double).await.directory, double.peers.me().directory);
+
+    // But until the others know the broker by its new address, the first one gets the id back.
+    let again = Plan { seed: 10, ..Plan::of(2) }.start(&network);
+    again.set_addresses(&[&first]);
+    again.up(&first).await;
+    double.says(&first, "node id 2 is in use by the broker at host-2:9190").await;
 }
 
 #[tokio::test(start_paused = true)]

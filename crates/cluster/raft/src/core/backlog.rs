@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 /// The jobs that were given to the state machine's worker, and its progress.
 #[derive(Debug, Default)]
-pub(super) struct Backlog(Mutex<Jobs>);
+pub(crate) struct Backlog(Mutex<Jobs>);
 
 #[derive(Debug, Default)]
 struct Jobs {
@@ -39,7 +39,7 @@ impl Backlog {
     }
 
     /// Returns how long the worker has had work without finishing any.
-    pub(super) fn stall(&self) -> Duration {
+    pub(crate) fn stall(&self) -> Duration {
         self.0.lock().first_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 }

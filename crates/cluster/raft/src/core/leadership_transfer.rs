@@ -57,7 +57,8 @@ pub(super) async fn transfer_leadership(
 }
 
 /// Ends a leader's `term` by a vote for its successor, unless it has ended within the time limit. Without its election
-/// timer, openraft never cancels a transfer. So the leader would neither lead nor stand again, although it may have the only log that can win.
+/// timer, openraft never cancels a transfer. So the leader would neither lead nor stand again, although it may have the only
+/// log that can win.
 async fn step_down_after(time_limit: Duration, raft: Raft, term: u64, successor: MemberId) {
     sleep(time_limit).await;
     let last_log_id = raft.data_metrics().borrow_watched().last_log;
@@ -89,7 +90,9 @@ async fn successor(
         let (followers, end) = followers(raft, shared);
         let answers = |follower: &&Follower| follower.heard.is_some_and(|at| at.elapsed() < shared.timings.lease());
         let best = followers.iter().filter(|follower| voters.contains(&follower.member) && may(follower.member));
-        let best = best.filter(answers).max_by_key(|follower| follower.matched.map(|id| id.index));
+        // A follower that must install a snapshot may lack only a few entries, but gigabytes of state.
+        let gets_entries = |it: &&Follower| EntryId::index_after(it.matched) >= shared.purged().max(shared.given_up());
+        let best = best.filter(answers).filter(gets_entries).max_by_key(|follower| follower.matched.map(|id| id.index));
         match best {
             Some(best) if EntryId::index_after(best.matched) + MAX_SUCCESSOR_LAG >= end => {
                 return Ok((best.member, term));

@@ -69,7 +69,7 @@ pub(crate) struct SharedMember {
     contradicted: AtomicBool,
     /// True once the error about a missed repair (see `has_missed_repair`) has been logged.
     has_logged_missed_repair: AtomicBool,
-    pub(super) backlog: Arc<Backlog>,
+    pub(crate) backlog: Arc<Backlog>,
     pub(super) flow: FlowControl,
     /// Apply durations, with one sample for each batch of committed entries.
     pub(crate) applies: Histogram,

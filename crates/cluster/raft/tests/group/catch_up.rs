@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use disk::SimDisk;
-use raft::EntryId;
 use raft::transport::{Append, Request, TermVote};
+use raft::{ChangeError, EntryId};
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
@@ -268,5 +268,18 @@ async fn a_follower_stops_when_a_later_leader_lacks_the_entries_of_its_snapshot(
     };
     cluster.group(away).receive(cluster.voter(away), Request::Append(append)).await.unwrap_err();
     assert!(cluster.group(away).is_contradicted());
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_needs_a_snapshot_gets_no_leadership() {
+    let (mut cluster, leader, away, disk) = one_behind(1).await;
+    let before = cluster.leader().await;
+    disk.fail_opens("staged", u32::MAX);
+    cluster.start_broker(away, &disk).await;
+    sleep(Duration::from_secs(1)).await;
+    let transferred = cluster.group(leader).transfer_leadership(&cluster.voters(&[away])).await;
+    assert!(matches!(transferred, Err(ChangeError::NoSuccessor { .. })), "{transferred:?}");
+    assert_eq!(cluster.leader().await, before);
     cluster.stop().await;
 }

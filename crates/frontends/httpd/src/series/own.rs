@@ -94,7 +94,7 @@ pub(super) const SERIES: &[Series] = &[
     }),
     gauge(
         "tidelog_disk_write_latency_seconds",
-        "Mean time of the journal's writes and syncs in the last seconds. From 0.2, the disk is reported as slow.",
+        "Mean time that recent writes waited for the journal or for segments. From 0.2, the disk is reported as slow.",
         |now, out| out.one(now.write_latency.as_secs_f64()),
     ),
     gauge("tidelog_disk_size_bytes", "Size of the file system with the data directory.", |now, out| {

@@ -48,7 +48,7 @@ impl Deadline {
             }
             // A replica that is blocked on its disk does not update its status. Only other brokers report its successor.
             let is_deposed = node.lead_of(shard.id()).is_some_and(|lead| lead.leader != node.id());
-            if check == end || is_deposed || !shard.status().borrow().ready {
+            if check == end || is_deposed || !shard.status().borrow().ready || node.waits_for_hung_disk(shard) {
                 break;
             }
         }

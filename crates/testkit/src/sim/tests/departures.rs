@@ -1,4 +1,4 @@
-//! A broker that is removed while it starts, or stopped while its disk is busy.
+//! A broker that is removed while it starts, replaced at once, or stopped while its disk is busy.
 
 use std::io;
 use std::slice;
@@ -124,6 +124,22 @@ fn a_broker_confirms_its_own_removal() {
             until("drained", async || status::fetch(&context).await.unwrap().count_groups(BrokerId(1)) == 0).await;
             context.fleet.links().slow_down((2..=5).map(|other| (other, 1)), Duration::from_millis(delay_ms));
             timeout(Duration::from_secs(6), client.unregister_broker(BrokerId(1))).await.unwrap().unwrap();
+        });
+    }
+}
+
+/// Clients that connect to it meanwhile get no response.
+#[test]
+fn a_broker_that_returns_at_once_with_an_empty_disk_does_not_wait_for_its_old_session() {
+    for broker in 0..3 {
+        in_simulated_time(1, async {
+            let context = cluster(1, 3, &[]).await;
+            sleep(BALANCING_TIME).await;
+            let node = &context.fleet.nodes()[broker];
+            node.down(Down::Kill).await;
+            node.wipe();
+            let start = start_all(&context, slice::from_ref(node), "with an empty disk");
+            assert!(timeout(Duration::from_secs(5), start).await.unwrap());
         });
     }
 }

@@ -1,4 +1,7 @@
-//! Topics and queues whose `min.insync.replicas` is above the number of in-sync replicas.
+//! Topics and queues whose `min.insync.replicas` is above the number of in-sync replicas, or that have no
+//! majority that can write.
+
+use std::time::Duration;
 
 use model::ErrorCode;
 use serde_json::json;
@@ -8,9 +11,11 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ProduceRequest, TopicName};
 
 use super::operator::{cluster, create, metadata, until};
-use super::takeovers::BALANCING_TIME;
+use super::takeovers::{BALANCING_TIME, leader, write_to};
 use crate::amqp::{AmqpClient, Event};
 use crate::sim::client::Connection;
+use crate::sim::fault::Down;
+use crate::sim::node::Node;
 use crate::sim::run::in_simulated_time;
 use crate::sqs::SqsClient;
 
@@ -61,5 +66,41 @@ fn no_protocol_appends_once_metadata_shows_too_few_in_sync_replicas() {
 
         nodes[2].resume();
         until("accepted", async || sqs().call("SendMessage", json!({ "MessageBody": "task" })).await.is_ok()).await;
+    });
+}
+
+#[test]
+fn a_broker_that_stores_nothing_leaves_the_in_sync_replicas() {
+    let faults: [fn(&Node); 3] = [Node::stall_disk, |node| node.disk().make_read_only(), |node| node.leave_free(0)];
+    for fault in faults {
+        in_simulated_time(1, async {
+            let context = cluster(1, 3, &["min.insync.replicas=3", "replica.lag.time.max.ms=600000"]).await;
+            let topic = create(&context, "orders", 1, 3).await;
+            sleep(BALANCING_TIME).await;
+            fault(&context.fleet.nodes()[2]);
+            let is_rejected = async || {
+                let mut codes = write_to(&context, &topic, 6, &context.fleet.addresses()[..2]).await.into_iter();
+                codes.any(|(_, code)| code == ErrorCode::NotEnoughReplicas)
+            };
+            assert!(until("rejected", is_rejected).await < Duration::from_secs(15));
+        });
+    }
+}
+
+#[test]
+fn a_leader_rejects_records_that_would_wait_for_a_hung_disk() {
+    in_simulated_time(1, async {
+        let context = cluster(1, 3, &[]).await;
+        let topic = create(&context, "orders", 1, 3).await;
+        sleep(BALANCING_TIME).await;
+        let address = leader(&context, &topic, None).await;
+        let leader = context.fleet.at(&address).unwrap();
+        let followers: Vec<_> = context.fleet.nodes().iter().filter(|node| node.id() != leader.id()).collect();
+        followers[0].stall_disk();
+        followers[1].down(Down::Kill).await;
+        let is_rejected = async || {
+            write_to(&context, &topic, 6, std::slice::from_ref(&address)).await[0].1 == ErrorCode::KafkaStorageError
+        };
+        assert!(until("rejected", is_rejected).await < Duration::from_secs(15));
     });
 }

@@ -196,6 +196,16 @@ pub(super) async fn leader(context: &Context, topic: &Topic, before: Option<&str
 
 /// Sends a record with a value of `bytes` bytes to every broker once, and returns the error code of each.
 pub(super) async fn write_to_all(context: &Context, topic: &Topic, bytes: usize) -> Vec<(String, ErrorCode)> {
+    write_to(context, topic, bytes, context.fleet.addresses()).await
+}
+
+/// Does the same for some of the brokers.
+pub(super) async fn write_to(
+    context: &Context,
+    topic: &Topic,
+    bytes: usize,
+    addresses: &[String],
+) -> Vec<(String, ErrorCode)> {
     let mut batch = BatchBuilder::new();
     batch.push(context.fleet.nodes()[0].clock().now_ms(), None, Some(&vec![7; bytes]), &[]);
     let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
@@ -203,7 +213,7 @@ pub(super) async fn write_to_all(context: &Context, topic: &Topic, bytes: usize)
     let data = TopicProduceData::default().with_name(name).with_partition_data(vec![partition]);
     let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![data]);
     let mut answers = Vec::new();
-    for address in context.fleet.addresses() {
+    for address in addresses {
         let Ok(mut connection) = Connection::open(context, address, "client") else { continue };
         if let Ok(answer) = connection.call(9, &request).await {
             let code = answer.responses[0].partition_responses[0].error_code;
