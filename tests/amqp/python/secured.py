@@ -61,6 +61,26 @@ for needed, action in [
     code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
     assert code == 403 and f"ACL for {needed}" in text, text
 
+# The default exchange lets a sender choose any queue, so one deny closes it as the destination of a route.
+ANY_QUEUE = [
+    lambda channel: channel.exchange_declare("shop.open", arguments={"alternate-exchange": ""}),
+    lambda channel: channel.queue_declare("shop.open", durable=True, arguments={"x-dead-letter-exchange": ""}),
+]
+ALL = ["shop", "--allow", "write", "--topic", "*", "--user", "admin"]
+DENY = ["shop", "--deny", "write", "--topic", "payroll", "--user", "admin"]
+for change in [[], [["add", *ALL], ["add", *DENY]]]:
+    for arguments in change:
+        tidelog("acl", *arguments)
+    for action in ANY_QUEUE:
+        code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
+        assert code == 403 and "reaches every queue" in text, text
+tidelog("acl", "remove", *DENY)
+for action in ANY_QUEUE:
+    action(shop)
+shop.exchange_delete("shop.open")
+shop.queue_delete("shop.open")
+tidelog("acl", "remove", *ALL)
+
 login = "shop:tea-and-biscuits"
 assert [queue["name"] for queue in api("queues", login)] == ["shop.orders"]
 assert [api("queues/%2F/payroll", login), api("queues/%2F/payroll", login, "DELETE"), api("connections", login)] == [403] * 3

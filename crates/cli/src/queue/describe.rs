@@ -93,7 +93,8 @@ async fn describe_share(client: &Client, queue: &Queue, status: &QueueStatus) ->
     details.field("delayed", counts.delayed);
     details.field("failed", counts.failed);
     add_dead_letters(&mut details, status, setting(DEAD_LETTERS_SETTING));
-    if let Some(problem) = status.partitions.iter().find_map(|partition| partition.problem.clone()) {
+    let reported = status.partitions.iter().find_map(|partition| partition.problem.clone());
+    if let Some(problem) = admin::missing_source(client, queue.name()).await.or(reported) {
         details.field("problem", problem);
     }
     let uncounted = status.partitions.iter().filter(|partition| partition.figures.is_none()).count();

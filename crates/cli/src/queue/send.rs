@@ -78,7 +78,13 @@ impl Send {
             Err(error) => return Err(error.into()),
         };
         if let Some(source) = source {
-            let topic = client.topic(&source).await?;
+            let topic = client.topic(&source).await;
+            if topic.is_err()
+                && let Some(problem) = admin::missing_source(&client, &queue.name).await
+            {
+                return Err(format!("{} takes no messages, because {problem}", queue.name).into());
+            }
+            let topic = topic?;
             return Ok(Sink::Topic(Box::new(Producer::start(client, topic, ProducerOptions::default()).await?)));
         }
         if self.delay.is_some() {

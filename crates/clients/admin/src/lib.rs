@@ -42,8 +42,8 @@ pub use plain::plain_value;
 pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{
     ConnectedWorkers, DeadLetter, MessageCounts, PendingDeadLetters, Queue, QueueStatus, Redriven, Worker,
-    create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter, queue_of_dead_letter,
-    redrive_one, source_topic, sources_of_queues, take_dead_letter,
+    create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters, missing_source, parse_dead_letter,
+    queue_of_dead_letter, redrive_one, source_topic, sources_of_queues, take_dead_letter,
 };
 pub use registry::{Decoder, Encoded, Encoder, SchemaError, SchemaUse, Schemas, format_of_file};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets, rewind_groups};

@@ -33,7 +33,7 @@ pub enum ClientError {
         brokers: usize,
     },
     /// A broker that was reached before no longer answers.
-    #[error("lost the connection to {address}: {reason}")]
+    #[error("lost the connection to {address}: {reason}; see `tidelog cluster status`")]
     Lost {
         /// The broker's address.
         address: HostPort,
@@ -287,8 +287,9 @@ fn rejection(code: ErrorCode, message: &Option<String>) -> String {
         Some(message) => message.trim_end_matches('.').to_owned(),
         None => code.name().to_lowercase().replace('_', " "),
     };
-    // For an invalid topic name, the broker's own message already has the fix.
-    match advice(code).filter(|_| message.is_none() || code != ErrorCode::InvalidTopicException) {
+    // With these codes, the broker's own message already has the cause or the fix.
+    let is_explained = matches!(code, ErrorCode::InvalidTopicException | ErrorCode::LeaderNotAvailable);
+    match advice(code).filter(|_| message.is_none() || !is_explained) {
         Some(advice) => format!("{said}; {advice}"),
         None => said,
     }

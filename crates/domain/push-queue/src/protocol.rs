@@ -299,3 +299,14 @@ pub enum QueueError {
     #[error("one request can read at most {MAX_SELECTED} messages, and return {} MiB", MAX_SELECTED_BYTES >> 20)]
     TooMany,
 }
+
+impl QueueError {
+    /// Ends the reason in [`NotStored`](Self::NotStored) if the same message would be rejected again. Older brokers could not
+    /// decode another variant.
+    pub const LASTING: &str = " (a retry won't help)";
+
+    /// Returns true if the queue's topic does not accept the message, for example because it is too large.
+    pub fn is_lasting(&self) -> bool {
+        matches!(self, QueueError::NotStored(reason) if reason.ends_with(Self::LASTING))
+    }
+}

@@ -166,7 +166,7 @@ impl ShareParts {
         let ShareParts { name, source, .. } = self;
         match its_source {
             _ if self.is_own_source && owner != Some(name) => Err(format!(
-                "the topic {source} exists: choose another name, or deliver its records with --topic {source}"
+                "the topic {source} exists: choose another name, or deliver its records with --topic {source} --from-beginning"
             )),
             Some(other) => Err(format!("{source} is already a queue: create {name} for its source topic, {other}")),
             None => Ok(()),
@@ -175,7 +175,11 @@ impl ShareParts {
 
     /// Returns the error for a name that another topic or queue has.
     pub fn name_is_taken(&self) -> String {
-        format!("{} already exists: choose another name, or delete that topic or queue", self.name)
+        format!(
+            "{} already exists: choose another name, or delete that topic or queue; stop its clients first, because they \
+             create a missing topic again",
+            self.name
+        )
     }
 
     /// Returns the error for a name that a consumer group has.

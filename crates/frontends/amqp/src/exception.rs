@@ -103,7 +103,9 @@ impl From<ClientError> for Exception {
                 let reason = format!("exchange {name} is an SNS topic, which only Publish can reach; choose another");
                 return Code::PreconditionFailed.because(reason);
             }
-            Denied { .. } | NoAcl(_) | NotAdministrator | TopicDenied(..) | InternalExchange(_) => Code::AccessRefused,
+            Denied { .. } | NoAcl(_) | AnyQueue(_) | NotAdministrator | TopicDenied(..) | InternalExchange(_) => {
+                Code::AccessRefused
+            }
             Locked(_) => Code::ResourceLocked,
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
             Invalid(_)

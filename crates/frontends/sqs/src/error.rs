@@ -161,6 +161,7 @@ impl From<QueueError> for Error {
             QueueError::Full => {
                 Kind::OverLimit.because("The queue is at its limit of ready, in-flight or deduplicated messages.")
             }
+            _ if error.is_lasting() => Kind::InvalidParameterValueException.because(error.to_string()),
             _ => Kind::ServiceUnavailable.because(error.to_string()),
         }
     }
@@ -198,6 +199,7 @@ impl From<ClientError> for Error {
             }
             Denied { .. }
             | NoAcl(_)
+            | AnyQueue(_)
             | NotAdministrator
             | TopicDenied(..)
             | InternalExchange(_)

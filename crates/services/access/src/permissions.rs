@@ -175,6 +175,13 @@ impl Permissions<'_> {
                 || self.denies_by_queue(operation, ResourceType::Topic, topic, self.queue_of(topic)))
     }
 
+    /// Returns true if any deny ACL for topics applies to the client and an operation.
+    pub fn has_denial(&self, operation: Operation) -> bool {
+        self.access.has_acls()
+            && !self.access.is_super_user(self.requester.principal)
+            && self.image.acls().denied_names(&self.requester, operation, ResourceType::Topic).next().is_some()
+    }
+
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.
     pub fn may_any_topic(&self, operation: Operation) -> bool {
         // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super

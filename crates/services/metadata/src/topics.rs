@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Mutations, over_quota};
 use backup_sync::Confirmed;
-use config::Owner;
+use config::{Owner, own_topic_name};
 use controller::placement::Planner;
 use controller::{Growth, Rejection, TopicImage, TopicSpec, check_name};
 use model::{ErrorCode, TopicId, TopicName};
@@ -51,8 +51,11 @@ impl MetadataService {
         let missing =
             names.iter().filter(|name| image.topic(name).is_none()).filter_map(|name| TopicName::parse(name).ok());
         let mut names: Vec<TopicName> = missing.collect();
+        // The running workers of a queue must not take the name with which `tidelog queue create` completes or resumes it.
+        let is_queue = |name: &str| image.topic(&own_topic_name(name)).is_some_and(|it| it.queue_owner() == Some(name));
         names.retain(|name| {
-            quota.client.permissions(&image).require_create_topic(name.as_str()).is_ok()
+            !is_queue(name.as_str())
+                && quota.client.permissions(&image).require_create_topic(name.as_str()).is_ok()
                 && quota.allow(self.layout_defaults().partitions)
         });
         if !names.is_empty() {

@@ -103,7 +103,9 @@ impl Queues {
                 if !errors.contains_key(&place)
                     && let Err(error) = self.commit_lane(lane, partition.offset, Some(client)).await
                 {
-                    errors.insert(place, error);
+                    // Clients retry a commit only after the errors of a coordinator, and Java's throws any other.
+                    let is_temporary = error.is_retriable() && error != ErrorCode::UnknownTopicId;
+                    errors.insert(place, if is_temporary { ErrorCode::CoordinatorLoadInProgress } else { error });
                 }
             }
         }

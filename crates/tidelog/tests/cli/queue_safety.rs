@@ -89,6 +89,17 @@ fn the_groups_of_a_queue_are_only_deleted_with_the_queue() {
 }
 
 #[test]
+fn a_queue_whose_own_topic_was_deleted_says_how_to_get_it_back() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["queue", "create", "jobs"]);
+    run(at, &["topic", "delete", "jobs-messages", "--yes"]);
+    for text in [run(at, &["queue", "describe", "jobs"]), fail(at, &["queue", "send", "jobs", "1"])] {
+        assert!(text.contains("jobs-messages does not exist: delete the queue, and create it again"), "{text}");
+    }
+}
+
+#[test]
 fn a_redrive_names_the_queue_that_has_the_name_of_its_group() {
     let broker = start_broker();
     let at = &broker.address();

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use client::{Client, ClientError, OffsetAt, Resource, Topic, TopicPartition};
-use config::QUEUE_SOURCE;
+use config::{QUEUE_SOURCE, own_topic_name};
 
 mod any;
 mod create;
@@ -45,6 +45,17 @@ pub async fn source_topic(client: &Client, topic: &str) -> Result<Option<String>
     // Only this setting is requested, because any user who may read the topic may see it.
     let source = client.setting(&Resource::Topic(topic.to_owned()), QUEUE_SOURCE).await?;
     Ok(source.and_then(|setting| setting.value).filter(|source| !source.is_empty()))
+}
+
+/// Returns the problem of a queue whose source topic was deleted, with the fix.
+pub async fn missing_source(client: &Client, queue: &str) -> Option<String> {
+    // A plain share group has no topic with its name, so the lookup may fail.
+    let source = source_topic(client, queue).await.ok()??;
+    let Err(ClientError::UnknownTopic { .. }) = client.topic(&source).await else { return None };
+    // Retention keeps unfinished jobs only in a topic that was created with the queue.
+    let is_own = source == own_topic_name(queue);
+    let fix = if is_own { "delete the queue, and create it again" } else { "create the topic, or delete the queue" };
+    Some(format!("its source topic {source} does not exist: {fix}"))
 }
 
 /// Maps each queue among these topics to its source topic, for display. It omits those whose settings can't be read.

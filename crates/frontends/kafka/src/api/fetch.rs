@@ -29,6 +29,7 @@ use wire::messages::fetch_response::AbortedTransaction;
 use wire::messages::{FetchReply, FetchReplyEndpoint, FetchReplyPartition, FetchReplyTopic, FetchRequest, ProducerId};
 
 use crate::fetch_sessions::Planned;
+use crate::request::consumer_errors::code_for_consumer;
 use crate::request::context::Context;
 use crate::request::current_leaders::CurrentLeaders;
 use crate::request::distinct::last_of_each;
@@ -171,7 +172,7 @@ fn partition_reply(partition_index: i32, mut read: Read, read_committed: bool) -
     let aborted = std::mem::take(&mut read.aborted);
     FetchReplyPartition {
         partition_index,
-        error_code: read.error.unwrap_or(ErrorCode::None).code(),
+        error_code: code_for_consumer(read.error),
         high_watermark: read.high_watermark,
         last_stable_offset: read.last_stable,
         log_start_offset: read.log_start,

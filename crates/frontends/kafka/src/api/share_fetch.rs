@@ -21,6 +21,7 @@ use wire::messages::{ShareFetchPartition, ShareFetchRequest, ShareFetchResponse,
 
 use crate::guards::Access;
 use crate::guards::guard::Guard;
+use crate::request::consumer_errors::code_for_consumer;
 use crate::request::context::Context;
 use crate::request::current_leaders::CurrentLeaders;
 use crate::request::distinct::grouped;
@@ -195,7 +196,7 @@ fn partition(leaders: &mut CurrentLeaders<'_>, id: PartitionId, answer: Answer) 
     };
     let data = PartitionData::default()
         .with_partition_index(id.index)
-        .with_error_code(error.unwrap_or(ErrorCode::None).code())
+        .with_error_code(code_for_consumer(error))
         .with_acknowledge_error_code(acknowledged.unwrap_or(ErrorCode::None).code())
         .with_current_leader(LeaderIdAndEpoch::default().with_leader_id(leader_id).with_leader_epoch(leader_epoch))
         .with_acquired_records(taken.acquired.into_iter().map(range).collect());

@@ -9,9 +9,10 @@
 //! | `traffic` | counts produce and fetch requests for the metrics |
 //! | `current_leaders`, `endpoints` | name the leader of a partition, and the addresses of brokers, to clients |
 //! | `distinct`, `text`, `hosts` | merge items with the same key; convert Kafka's strings; resolve host names |
-//! | `producer_errors`, `shares`, `tokens`, `status` | the parts that several APIs have in common |
+//! | `producer_errors`, `consumer_errors`, `shares`, `tokens`, `status` | the parts that several APIs have in common |
 
 pub(crate) mod answer;
+pub(crate) mod consumer_errors;
 pub(crate) mod context;
 pub(crate) mod current_leaders;
 pub(crate) mod dispatch;

@@ -149,6 +149,7 @@ impl Partitions {
             return Err(ErrorCode::NotLeaderOrFollower.into()); // the shard is about to apply the promotion
         }
         if image.topology().queue_of_topic(topic.id).is_some_and(|it| it.options.empty_timeout_ms.is_some()) {
+            self.backups.check_fence()?;
             let reason = format!("{} is a list that may be deleted when it is empty; try again", topic.name);
             return Err(Rejected::because(ErrorCode::LeaderNotAvailable, reason));
         }

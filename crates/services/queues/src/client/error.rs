@@ -23,6 +23,11 @@ pub enum ClientError {
          permission for amq.gen-*"
     )]
     NoAcl(String),
+    #[error(
+        "access to the default exchange refused for user '{0}': a route through it without a routing key reaches every queue, \
+         so it needs an ACL for Write on all of them, and no deny"
+    )]
+    AnyQueue(String),
     #[error("access to queue {0} refused: it needs an ACL for Read on the existing topic {1}")]
     TopicDenied(Name, TopicName),
     #[error("the login has expired (connections.max.reauth.ms), and its password is no longer valid")]

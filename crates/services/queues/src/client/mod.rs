@@ -115,6 +115,9 @@ impl Queues {
         client_id: Option<String>,
     ) -> Result<(QueueClient, Notices), ClientError> {
         self.refresh_topology().await?;
+        if peer.has_revoked_key(&self.image()) {
+            return Err(ClientError::KeyRevoked); // its signature was checked before the refresh
+        }
         Ok(QueueClient::new(self.clone(), peer, client_id, None))
     }
 }

@@ -83,7 +83,14 @@ impl QueueClient {
     }
 
     pub(super) fn check_exchange(&self, operation: Operation, name: &Name) -> Result<(), ClientError> {
-        self.check(operation, "exchange", name)
+        let checked = self.check(operation, "exchange", name);
+        // As the destination of a route, the default exchange lets each sender choose any queue.
+        let is_restricted =
+            || checked.is_err() || self.client().permissions(&self.service.image()).has_denial(operation);
+        if name.name.is_empty() && operation == Operation::Write && is_restricted() {
+            return self.check_lease().and(Err(ClientError::AnyQueue(self.user())));
+        }
+        checked
     }
 
     /// Checks the lease, and an operation on the topic for a name.

@@ -51,9 +51,10 @@ pub(crate) enum AppendError {
 
 impl From<Rejected> for AppendError {
     fn from(Rejected { code, message, .. }: Rejected) -> Self {
+        let ending = if code.is_retriable() { "" } else { push_queue::QueueError::LASTING };
         match code {
             ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicId => AppendError::NotLeader,
-            _ => AppendError::Rejected(message.unwrap_or_else(|| code.name().to_owned())),
+            _ => AppendError::Rejected(message.unwrap_or_else(|| code.name().to_owned()) + ending),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Checks a queue.
 
-use admin::{Queue, source_topic};
+use admin::{Queue, missing_source};
 use client::{Client, ClientError, SharePartition};
 
 use super::{RETENTION_SETTINGS, SOON, Warning, retention_ms};
@@ -24,11 +24,8 @@ pub(crate) async fn problem(
     queue: &str,
     partitions: &[SharePartition],
 ) -> Result<Option<String>, ClientError> {
-    // A plain share group has no topic with its name, so the lookup may fail.
-    if let Ok(Some(source)) = source_topic(client, queue).await
-        && let Err(ClientError::UnknownTopic { .. }) = client.topic(&source).await
-    {
-        return Ok(Some(format!("its source topic {source} does not exist: create the topic, or delete the queue")));
+    if let Some(problem) = missing_source(client, queue).await {
+        return Ok(Some(problem));
     }
     if let Some(reported) = partitions.iter().find_map(|it| it.problem.clone()) {
         return Ok(Some(reported));

@@ -10,6 +10,7 @@ mod model;
 mod plan;
 mod player;
 mod protocols;
+mod refusals;
 mod scenarios;
 
 use std::ops::Range;

@@ -30,11 +30,11 @@ const CLIENT_ID: &str = "tidelog";
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn with_queue(brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
+pub(super) fn with_queue(brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
     with_queue_of(Origin::Sqs, brokers, features, test);
 }
 
-fn with_queue_of(origin: Origin, brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
+pub(super) fn with_queue_of(origin: Origin, brokers: i32, features: &[Feature], test: impl AsyncFnOnce(Player<'_>)) {
     let plan = Plan { seed: 1, brokers, origin, features: features.into(), steps: Vec::new() };
     in_simulated_time(plan.seed, async { test(Player::start(&plan).await.unwrap()).await });
 }
@@ -303,8 +303,10 @@ fn redis_takes_no_jobs_from_the_own_topic_of_a_queue() {
             if lacks_workers_topic {
                 at.client.delete_topic(at.name()).await.unwrap();
             }
-            assert_eq!(at.redis(&["DEL", &at.topic()]).await.unwrap().as_deref(), Some("0"));
-            assert_eq!(at.redis(&["RPOP", &at.topic()]).await.unwrap(), None);
+            let key = &*at.topic();
+            for command in [&["DEL", key][..], &["RPOP", key], &["LLEN", key], &["RPUSH", key, "2"]] {
+                assert!(at.redis(command).await.unwrap_err().to_string().starts_with("WRONGTYPE"), "{command:?}");
+            }
             at.create().await.unwrap();
             assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
         });

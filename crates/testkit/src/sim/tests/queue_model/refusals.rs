@@ -1,0 +1,75 @@
+//! The errors that clients get: a lasting one must not look temporary, and a temporary one must not look fatal.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use model::ErrorCode;
+use serde_json::json;
+use tokio::time::sleep;
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use wire::messages::{FetchRequest, GroupId, OffsetCommitRequest, TopicName};
+
+use super::plan::{Feature, Origin, Via};
+use super::scenarios::{with_queue, with_queue_of};
+use crate::sim::client::Connection;
+use crate::sim::fault::Down;
+
+#[test]
+fn a_worker_gets_only_errors_that_java_retries_while_the_source_has_no_leader() {
+    with_queue_of(Origin::Share, 3, &[Feature::OneReplica], async |player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        let source = at.client.topic(&at.topic()).await.unwrap().partitions[0].leader.unwrap();
+        let lanes = at.client.topic(at.name()).await.unwrap().partitions;
+        let (index, lane) = (0..).zip(lanes).find(|(_, lane)| lane.leader != Some(source)).unwrap();
+        let address = &player.context.fleet.addresses()[lane.leader.unwrap().0 as usize - 1];
+        let mut worker = Connection::open(&player.context, address, "worker").unwrap();
+        let partition = FetchPartition::default().with_partition(index).with_partition_max_bytes(1 << 20);
+        let topic = FetchTopic::default().with_topic(TopicName(at.name().into())).with_partitions(vec![partition]);
+        let request = FetchRequest::default().with_max_wait_ms(500).with_max_bytes(1 << 20).with_topics(vec![topic]);
+        let mut fetch = async || worker.call(11, &request).await.unwrap().responses.remove(0).partitions.remove(0);
+        at.client.commit("creates-the-coordinators", &[((at.topic(), 0), 0)].into()).await.unwrap();
+        assert!(fetch().await.records.is_some_and(|records| !records.is_empty()));
+        player.context.fleet.nodes()[source.0 as usize - 1].down(Down::Kill).await;
+        // Each fetch at the same offset releases the record, which needs the source's leader.
+        for _ in 0..10 {
+            assert_eq!(ErrorCode::from_code(fetch().await.error_code), ErrorCode::NotLeaderOrFollower);
+            sleep(Duration::from_secs(1)).await;
+        }
+        let partition = OffsetCommitRequestPartition::default().with_partition_index(index).with_committed_offset(1);
+        let topic = OffsetCommitRequestTopic::default().with_name(TopicName(at.name().into()));
+        let request = OffsetCommitRequest::default().with_topics(vec![topic.with_partitions(vec![partition])]);
+        let mut codes = BTreeSet::new();
+        for group in ["a", "b", "c", "d", "e", "f"] {
+            let response = worker.call(8, &request.clone().with_group_id(GroupId(group.into()))).await.unwrap();
+            codes.insert(ErrorCode::from_code(response.topics[0].partitions[0].error_code).name());
+        }
+        codes.remove(ErrorCode::NotCoordinator.name());
+        assert_eq!(codes, [ErrorCode::CoordinatorLoadInProgress.name()].into());
+    });
+}
+
+#[test]
+fn sqs_does_not_ask_for_a_retry_of_a_message_that_its_topic_rejects() {
+    with_queue(3, &[], async |player| {
+        player.at(0).set_on_topic(&[("max.message.bytes", "1000")]).await.unwrap();
+        for broker in 0..3 {
+            let message = json!({ "MessageBody": "x".repeat(2000) });
+            let error = player.at(broker).sqs().unwrap().call("SendMessage", message).await.unwrap_err().to_string();
+            assert!(error.contains("InvalidParameterValue") && error.contains("max.message.bytes"), "{error}");
+        }
+    });
+}
+
+#[test]
+fn a_running_worker_does_not_take_the_name_of_a_queue_that_can_be_resumed() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let at = player.at(0);
+        at.send(Via::Kafka, 1).await.unwrap();
+        at.client.delete_topic(at.name()).await.unwrap();
+        at.client.topic_or_create(at.name()).await.unwrap_err();
+        at.create().await.unwrap();
+        assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
+    });
+}
