@@ -275,7 +275,7 @@ async fn a_follower_stops_when_a_later_leader_lacks_the_entries_of_its_snapshot(
 async fn a_member_that_needs_a_snapshot_gets_no_leadership() {
     let (mut cluster, leader, away, disk) = one_behind(1).await;
     let before = cluster.leader().await;
-    disk.fail_opens("staged", u32::MAX);
+    disk.fail_syncs("staged", u32::MAX);
     cluster.start_broker(away, &disk).await;
     sleep(Duration::from_secs(1)).await;
     let transferred = cluster.group(leader).transfer_leadership(&cluster.voters(&[away])).await;
