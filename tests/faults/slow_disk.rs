@@ -69,6 +69,8 @@ fn a_leader_that_hangs_on_a_segment_reports_it_and_lets_its_producer_go_to_the_n
     let begun = Instant::now();
     while in_sync() > 2 {
         assert!(begun.elapsed() < LIMIT);
+        // The replica keeps up until its buffers are full.
+        assert_eq!(kept.try_produce(&producer, 0, 5, 10_000), []);
     }
     drop(strace);
     kept.check(&address, 0);
