@@ -2,27 +2,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Wake, Waker};
 
 use model::Mutex;
 use tokio::sync::Notify;
 
 /// The fetches that wait for one partition. The list of an idle partition is empty and owns no memory.
 #[derive(Default, Debug)]
-pub struct Waiters(Mutex<Vec<(u64, Arc<Notify>)>>);
+pub struct Waiters(Mutex<Vec<(u64, Waker)>>);
 
-/// The key of the next [`Wait`].
+/// The key of the next [`Subscription`].
 static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
 
 impl Waiters {
-    /// Wakes all waiting fetches. Each stays in the list until its [`Wait`] is dropped. If several tasks share a
-    /// [`Wait`], only the most recent waiter wakes, since the client of an earlier one may be gone.
+    /// Wakes all waiting fetches. Each stays in the list until its [`Wait`] is dropped.
     pub fn wake(&self) {
-        let waiting = self.0.lock();
-        waiting.iter().for_each(|(_, notify)| notify.notify_last());
-    }
-
-    fn join(&self, key: u64, notify: Arc<Notify>) {
-        self.0.lock().push((key, notify));
+        self.0.lock().iter().for_each(|(_, waker)| waker.wake_by_ref());
     }
 
     fn leave(&self, key: u64) {
@@ -34,14 +29,46 @@ impl Waiters {
     }
 }
 
-/// The wait of one fetch for all of its partitions. Dropping it removes the fetch from the partitions' lists.
-///
-/// Several tasks may share one `Wait`. Then a change wakes only one of them. That task must call [`Wait::pass_on`] if
-/// there is work for another.
-pub struct Wait {
+/// An entry in the lists of some partitions, until it is dropped.
+pub(crate) struct Subscription {
     key: u64,
-    notify: Arc<Notify>,
     joined: Vec<Arc<dyn AsRef<Waiters> + Send + Sync>>,
+}
+
+impl Subscription {
+    pub(crate) fn new<P>(partitions: impl IntoIterator<Item = Arc<P>>, waker: &Waker) -> Self
+    where
+        P: AsRef<Waiters> + Send + Sync + 'static,
+    {
+        let key = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
+        let mut joined: Vec<Arc<dyn AsRef<Waiters> + Send + Sync>> = Vec::new();
+        for partition in partitions {
+            (*partition).as_ref().0.lock().push((key, waker.clone()));
+            joined.push(partition);
+        }
+        Subscription { key, joined }
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.joined.iter().for_each(|partition| (**partition).as_ref().leave(self.key));
+    }
+}
+
+/// The wait of one fetch for all of its partitions. Dropping it removes the fetch from the partitions' lists.
+pub struct Wait {
+    signal: Arc<Signal>,
+    _subscription: Subscription,
+}
+
+#[derive(Default)]
+struct Signal(Notify);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
 }
 
 impl Wait {
@@ -51,30 +78,13 @@ impl Wait {
     where
         P: AsRef<Waiters> + Send + Sync + 'static,
     {
-        let key = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
-        let notify = Arc::new(Notify::new());
-        let mut joined: Vec<Arc<dyn AsRef<Waiters> + Send + Sync>> = Vec::new();
-        for partition in partitions {
-            (*partition).as_ref().join(key, notify.clone());
-            joined.push(partition);
-        }
-        Wait { key, notify, joined }
+        let signal = Arc::new(Signal::default());
+        Wait { _subscription: Subscription::new(partitions, &signal.clone().into()), signal }
     }
 
     /// Waits until a partition changes. Returns at once if one has changed since the last call.
     pub async fn changed(&self) {
-        self.notify.notified().await;
-    }
-
-    /// Wakes one task that is waiting for a change. If no task is waiting, the next one to wait wakes immediately.
-    pub fn pass_on(&self) {
-        self.notify.notify_last();
-    }
-}
-
-impl Drop for Wait {
-    fn drop(&mut self) {
-        self.joined.iter().for_each(|partition| (**partition).as_ref().leave(self.key));
+        self.signal.0.notified().await;
     }
 }
 

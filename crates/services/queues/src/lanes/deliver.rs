@@ -15,8 +15,7 @@ use tokio::time::Instant;
 use crate::lanes::lane::Lane;
 use crate::lanes::prefetch::PrefetchLimit;
 use crate::lanes::reference::{CLIENT_HEADER, ClientTag, Reference};
-use crate::lanes::source::RETRY_BACKOFF;
-use crate::lanes::source::Taker;
+use crate::lanes::source::{RETRY_BACKOFF, Taker};
 use crate::lanes::take::{ATTEMPT, Message};
 use crate::service::Queues;
 

@@ -184,7 +184,8 @@ impl Queues {
                 changes.extend(commits)
             } else {
                 // All lanes of a queue wait for the same records.
-                changes.push(self.wait_for_source(&limit.lane.queue, &limit.lane.source, deadline).boxed())
+                let worker = format!("connection-{}-{}", self.id(), limit.holder.connection);
+                changes.push(self.wait_for_source(&limit.lane.queue, &limit.lane.source, worker, deadline).boxed())
             }
         }
         select_all(changes).await;

@@ -11,9 +11,9 @@ use model::{BrokerId, ErrorCode, PartitionId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
-use shard::Wait;
+use shard::WorkerKey;
 use share::{AcknowledgedBatch, Acknowledgement};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use crate::lanes::reference::{ClientTag, Reference};
 use crate::lanes::take::Message;
@@ -65,6 +65,9 @@ pub(crate) enum Order {
         queue: String,
         partitions: Vec<PartitionId>,
         at_most_ms: u64,
+        /// The name under which the worker keeps its turn. Earlier versions do not send it.
+        #[serde(default)]
+        worker: String,
     },
     Commit {
         lane: PartitionId,
@@ -194,12 +197,18 @@ impl Queues {
         self.send_order(self.leader_at(record.partition)?, order).await.map(drop)
     }
 
-    /// Waits until the source topic may have an available record for a queue.
-    pub(crate) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, deadline: Instant) {
+    /// Waits until the source topic may have an available record for a queue, and it is this worker's turn.
+    pub(crate) async fn wait_for_source(
+        self: &Arc<Self>,
+        queue: &str,
+        source: &str,
+        worker: String,
+        deadline: Instant,
+    ) {
         let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
         let at_most_ms = u64::try_from(at_most.as_millis()).unwrap_or(0);
         let waits = self.leaders_of(source).into_iter().map(|(leader, partitions)| {
-            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms };
+            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms, worker: worker.clone() };
             Box::pin(async move {
                 if self.send_order(leader, order).await.is_err() {
                     tokio::time::sleep(RETRY_BACKOFF).await;
@@ -239,37 +248,16 @@ impl Queues {
                 let results = self.acknowledge(&member, &settings, [(partition, Ok(vec![batch]))].into()).await;
                 results.into_values().try_for_each(|result| result).map(|()| Vec::new())
             }
-            Order::Wait { queue, partitions, at_most_ms } => {
+            Order::Wait { queue, partitions, at_most_ms, worker } => {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);
-                self.wait_here(&queue.into(), &partitions, deadline).await.map(|()| Vec::new())
+                self.wait_for_turn(&queue.into(), &partitions, WorkerKey::of(&worker), deadline)
+                    .await
+                    .map(|()| Vec::new())
             }
             Order::Commit { lane, offset, client } => {
                 Box::pin(self.commit_lane(lane, offset, client)).await.map(|()| Vec::new())
             }
             Order::Clear { lane } => self.lane(lane)?.clear(self).await.map(|()| Vec::new()),
-        }
-    }
-
-    /// Waits for an available record in partitions that this broker leads.
-    async fn wait_here(
-        self: &Arc<Self>,
-        queue: &Arc<str>,
-        partitions: &[PartitionId],
-        deadline: Instant,
-    ) -> Result<(), ErrorCode> {
-        let settings = self.shares.settings_of(self, queue);
-        let mut opened = Vec::with_capacity(partitions.len());
-        for &id in partitions {
-            opened.push(self.share_partition(queue, id, &settings).await?);
-        }
-        let wait = Wait::on(opened.iter().map(|partition| partition.partition.replica.clone()));
-        loop {
-            let now = self.shares.now();
-            let has_some = opened.iter().any(|partition| partition.has_free_records(now, &settings));
-            if has_some || Instant::now() >= deadline {
-                return Ok(());
-            }
-            timeout_at(self.shares.next_expiry(&opened, deadline), wait.changed()).await.ok();
         }
     }
 }

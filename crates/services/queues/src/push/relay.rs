@@ -9,15 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller::TopicImage;
-use futures::future::join_all;
+use futures::future::{BoxFuture, FutureExt, OptionFuture, join_all, ready};
 use model::{ErrorCode, PartitionId, TopicId, Verdict};
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
-use crate::lanes::source::MAX_WAIT;
-use crate::lanes::source::Taker;
+use crate::lanes::source::{MAX_WAIT, Taker};
 use crate::push::publisher::Publisher;
 use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
@@ -108,6 +107,8 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         flushes: BTreeMap::new(),
     };
     let mut received = Vec::new();
+    // The next consumer, and its wait for records. It outlasts other inputs, so that the consumer jumps no line.
+    let mut wait: Option<(ConsumerId, BoxFuture<()>)> = None;
     loop {
         for input in received.drain(..) {
             match input {
@@ -121,23 +122,17 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         }
         relay.store_verdicts().await;
         relay.answer_flushes();
-        let mut has_delivered = true;
-        for _ in 0..relay.members.len() {
-            has_delivered = has_delivered && relay.deliver().await;
+        let next = relay.next_consumer().map(|consumer| consumer.id);
+        if wait.as_mut().is_none_or(|(id, wait)| Some(*id) != next || wait.now_or_never().is_some()) {
+            wait = relay.deliver_round().await;
         }
-        let (service, has_consumer) = (&relay.service, relay.next_consumer().is_some());
-        let wait = async {
-            if !has_delivered {
-                service.wait_for_source(&relay.group, &relay.source, Instant::now() + MAX_WAIT).await;
-            }
-        };
         tokio::select! {
             biased;
-            events = relay.publisher.store_next(service, &relay.source), if !relay.publisher.is_empty() => {
+            events = relay.publisher.store_next(&relay.service, &relay.source), if !relay.publisher.is_empty() => {
                 events.into_iter().for_each(|event| relay.send(event));
             }
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
-            () = wait, if has_consumer => {}
+            Some(()) = OptionFuture::from(wait.as_mut().map(|(_, wait)| wait)) => wait = None,
             () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() => {}
         }
     }
@@ -251,6 +246,22 @@ impl Relay {
         };
         let next = self.members.values().filter(is_ready).min_by_key(|it| (Reverse(it.consumer.priority), it.turn));
         next.map(|member| &member.consumer)
+    }
+
+    /// Serves each consumer at most once. Returns the next consumer, and a future that ends when it may get records.
+    async fn deliver_round(&mut self) -> Option<(ConsumerId, BoxFuture<'static, ()>)> {
+        for _ in 0..self.members.len() {
+            if !self.deliver().await {
+                let id = self.next_consumer()?.id;
+                let (service, group, source) = (self.service.clone(), self.group.clone(), self.source.clone());
+                let (worker, deadline) = (service.relay_member(id), Instant::now() + MAX_WAIT);
+                return Some((
+                    id,
+                    async move { service.wait_for_source(&group, &source, worker, deadline).await }.boxed(),
+                ));
+            }
+        }
+        Some((self.next_consumer()?.id, ready(()).boxed()))
     }
 
     /// Sends records to the next consumer. Returns false if there were none, or if no consumer can take any.

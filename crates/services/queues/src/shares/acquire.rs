@@ -106,7 +106,7 @@ impl SharePartition {
         match service
             .partitions
             .remote_reads
-            .poll(&*service.env.executor, consumer, request, &nothing, move || this.changes.pass_on())
+            .poll(&*service.env.executor, consumer, request, &nothing, move || this.turns.pass_on())
         {
             None => Ok(false),
             Some(Ok(_) | Err(LogError::OffsetOutOfRange { .. } | LogError::Corrupt { .. })) => Ok(true),

@@ -227,7 +227,7 @@ impl Queues {
             last: records.last,
             attempt: records.deliveries,
             until_ms: until_ms - now.steady_ms + now.wall_ms,
-            worker: self.shares.worker(&Member { group: group.clone(), id: Arc::clone(&member) }),
+            worker: self.shares.workers.get(&Member { group: group.clone(), id: Arc::clone(&member) }),
             member: member.to_string(),
         };
         locks.into_iter().map(described).collect()

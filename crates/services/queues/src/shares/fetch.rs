@@ -1,12 +1,14 @@
 //! Delivers records to a member of a share group. If none are available, waits for records until the deadline.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::future::{FutureExt, join_all, pending, select_all};
+use futures::future::{join_all, pending, try_join_all};
 use model::{ErrorCode, PartitionId};
 use node::Stop;
+use shard::{WaitedFor, WorkerKey};
 use share::Acquirer;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::service::Queues;
 use crate::shares::acquire::Taken;
@@ -14,6 +16,9 @@ use crate::shares::partition::SharePartition;
 use crate::shares::sessions::Member;
 use crate::shares::settings::ShareSettings;
 use crate::shares::workers::Worker;
+
+/// The time for a worker that was told of a record to take it. Afterwards all others may, since it may be busy or gone.
+const TURN: Duration = Duration::from_millis(50);
 
 /// A member's request for records.
 pub struct ShareFetch {
@@ -45,35 +50,6 @@ impl ShareFetch {
     }
 }
 
-/// The partitions that a member waits for. A change wakes only one member of the group. If that member's fetch ends
-/// without checking for records, for example because its connection closed, the wake-up must be passed to another
-/// member. Dropping this value does that.
-#[derive(Default)]
-struct WaitedFor(Vec<Arc<SharePartition>>);
-
-impl WaitedFor {
-    /// Returns when one of the partitions has changed.
-    async fn changed(&self) {
-        if self.0.is_empty() {
-            return pending().await;
-        }
-        select_all(self.0.iter().map(|partition| partition.changes.changed().boxed())).await;
-    }
-
-    /// Ends the wait after the member has checked `partitions` for records. For each partition that it waited for but
-    /// did not check, wakes another member.
-    fn end_after_looking_at(&mut self, partitions: &[Arc<SharePartition>]) {
-        self.0.retain(|waited| !partitions.iter().any(|partition| Arc::ptr_eq(partition, waited)));
-        drop(std::mem::take(self));
-    }
-}
-
-impl Drop for WaitedFor {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|partition| partition.changes.pass_on());
-    }
-}
-
 type Opened = Vec<(PartitionId, Result<Arc<SharePartition>, ErrorCode>)>;
 
 impl Queues {
@@ -84,7 +60,8 @@ impl Queues {
         settings: &ShareSettings,
         fetch: &ShareFetch,
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
-        let mut waited = WaitedFor::default();
+        let mut waited = WaitedFor(Vec::new());
+        let worker = WorkerKey::of(&member.id);
         let is_gone = || fetch.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
         loop {
             if is_gone() {
@@ -112,7 +89,7 @@ impl Queues {
                 let others = partitions.iter().filter(|partition| {
                     partition.flight().records.has_later() || (has_some && partition.has_free_records(now, settings))
                 });
-                others.for_each(|partition| partition.changes.pass_on());
+                others.for_each(|partition| partition.turns.pass_on());
                 return taken;
             }
             let until = self.shares.next_expiry(&partitions, fetch.deadline);
@@ -120,9 +97,41 @@ impl Queues {
             tokio::select! {
                 biased;
                 () = fetch.disconnects() => {}
-                _ = timeout_at(until, waited.changed()) => {}
+                _ = timeout_at(until, waited.changed(worker)) => {}
             }
         }
+    }
+
+    /// Waits for a worker's turn to take records, without taking them. This broker must lead the partitions.
+    pub(crate) async fn wait_for_turn(
+        self: &Arc<Self>,
+        group: &Arc<str>,
+        partitions: &[PartitionId],
+        worker: WorkerKey,
+        deadline: Instant,
+    ) -> Result<(), ErrorCode> {
+        let settings = self.shares.settings_of(self, group);
+        let opened = try_join_all(partitions.iter().map(|&id| self.share_partition(group, id, &settings))).await?;
+        let mut waited = WaitedFor(opened);
+        let free = loop {
+            let now = self.shares.now();
+            let is_free =
+                |it: &mut Arc<SharePartition>| it.has_free_records(now, &settings) && it.turns.promise(worker);
+            let free: Vec<_> = waited.0.extract_if(.., is_free).collect();
+            if !free.is_empty() || Instant::now() >= deadline {
+                break free;
+            }
+            timeout_at(self.shares.next_expiry(&waited.0, deadline), waited.changed(worker)).await.ok();
+        };
+        waited.0.retain(|partition| partition.flight().records.has_later()); // another worker must watch for those
+        for partition in free {
+            let (service, settings) = (self.clone(), settings.clone());
+            model::spawn(async move {
+                sleep(TURN).await;
+                partition.turns.end_promise(partition.has_free_records(service.shares.now(), &settings));
+            });
+        }
+        Ok(())
     }
 
     async fn acquire_from_all(
@@ -144,9 +153,13 @@ impl Queues {
         for (id, opened) in opened {
             let taken = match opened {
                 Ok(partition) if acquirer.remaining > 0 && max_bytes > 0 => {
+                    partition.turns.note_look();
                     let (after, taken) =
                         partition.acquire(self, acquirer, max_bytes, fetch.whole_batches, settings).await;
                     acquirer = after;
+                    if taken.as_ref().is_ok_and(|taken| !taken.acquired.is_empty()) {
+                        partition.turns.note_turn(WorkerKey::of(&member.id));
+                    }
                     taken
                 }
                 Ok(_) => Ok(Taken::default()),

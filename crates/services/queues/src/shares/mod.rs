@@ -60,9 +60,7 @@ use share::{Now, ShareKey};
 use tokio::time::Instant;
 use workers::Workers;
 
-use crate::shares::sessions::Member;
 use crate::shares::settings::ShareSettings;
-use crate::shares::workers::Worker;
 
 /// The maximum wait for a delayed record. After it, members check again. A record may be due in a thousand years, which
 /// an [`Instant`] may not be able to hold.
@@ -138,9 +136,5 @@ impl Shares {
         let partitions = self.partitions.load().len();
         let sessions = self.sessions.count();
         [("share partitions", partitions), ("share sessions", sessions)]
-    }
-
-    fn worker(&self, member: &Member) -> Worker {
-        self.workers.get(member)
     }
 }

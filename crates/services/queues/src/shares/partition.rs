@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use model::Mutex;
 use node::{LedPartition, LogLimit};
-use shard::Wait;
+use shard::Turns;
 use share::{InFlight, Now, ShareKey, ShareState};
 use tokio::time::Instant;
 
@@ -24,9 +24,8 @@ pub(crate) struct SharePartition {
     pub(crate) partition: LedPartition,
     /// Grows when an administrator moves the group, and stays when the leader changes.
     pub(super) state_epoch: i32,
-    /// Signals changes of the partition, and is shared by all members of the group. A change wakes one member, which
-    /// wakes the next if there is more to do.
-    pub(super) changes: Wait,
+    /// The idle workers of the group. A change wakes one, which wakes the next if there is more to do.
+    pub(super) turns: Turns,
     pub(super) flight: Mutex<Flight>,
     /// Locked during a write. The task that holds the lock also writes the changes of all tasks that wait for it.
     pub(super) saved: tokio::sync::Mutex<Saved>,
@@ -55,6 +54,12 @@ pub(super) struct Saved {
     pub(super) state: ShareState,
     /// True if an administrator has changed the group's offsets or deleted the group. No further writes are allowed.
     pub(super) is_closed: bool,
+}
+
+impl AsRef<Turns> for SharePartition {
+    fn as_ref(&self) -> &Turns {
+        &self.turns
+    }
 }
 
 impl SharePartition {

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicBool;
 use model::{ErrorCode, Mutex, Verdict};
 use node::{LedPartition, PartitionBatch};
 use partitions::log_error_code;
-use shard::{Partition, Wait};
+use shard::{Partition, Turns};
 use share::{AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable};
 
 use crate::lost_offsets;
@@ -54,12 +54,12 @@ impl SharePartition {
         let flight = Mutex::new(Flight { records, version: u64::from(must_save) });
         let state_epoch = state.state_epoch;
         let saved = tokio::sync::Mutex::new(Saved { version: 0, state, is_closed: false });
-        let changes = Wait::on([partition.replica.clone()]);
+        let turns = Turns::on(partition.replica.clone());
         let opened = Arc::new(SharePartition {
             key,
             partition,
             state_epoch,
-            changes,
+            turns,
             flight,
             saved,
             is_writing_dead_letters: AtomicBool::new(false),

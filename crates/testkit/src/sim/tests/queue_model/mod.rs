@@ -12,6 +12,7 @@ mod player;
 mod protocols;
 mod refusals;
 mod scenarios;
+mod turns;
 
 use std::ops::Range;
 
