@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
 use backup_sync::{BackupSync, Confirmed};
+use config::own_topic_name;
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use node::is_queue;
@@ -14,6 +15,7 @@ use security::{Operation, ResourceType};
 
 use super::QueueClient;
 use super::error::ClientError;
+use crate::topics::owner_of;
 
 /// The number of attempts while other clients create and delete the same topic.
 const MAX_ATTEMPTS: usize = 5;
@@ -115,6 +117,13 @@ impl QueueClient {
                 return self.confirm_applied(&declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
+            if image
+                .topic(&own_topic_name(name.as_str()))
+                .is_some_and(|own| owner_of(&image, own) == Some(name.as_str()))
+            {
+                let reason = "a queue for Kafka clients has this name; `tidelog queue create` resumes it";
+                return Err(ClientError::NoTopic(queue.name, reason.to_owned()));
+            }
             let is_taken =
                 image.topic(name.as_str()).is_some_and(|it| image.topology().queue_of_topic(it.id).is_some());
             if is_taken || image.colliding_topic(&name).is_some() {

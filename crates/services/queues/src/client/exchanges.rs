@@ -41,7 +41,7 @@ impl QueueClient {
         }
         if let Some(alternate) = &exchange.alternate {
             self.check_exchange(Operation::Read, &name)?;
-            self.check_exchange(Operation::Write, &name.sibling(alternate.clone()))?;
+            self.check_destination(&name.sibling(alternate.clone()))?;
         }
         let delay_queue = if is_delayed { Some(self.create_delay_queue(&name).await?) } else { None };
         let exchange = Arc::new(Exchange { delay_queue, ..exchange });
@@ -88,7 +88,7 @@ impl QueueClient {
     /// Checks that the client may bind an exchange to another one.
     pub fn bindable_exchange(&self, source: Name, exchange: Name) -> Result<Bindable, ClientError> {
         self.check_exchange(Operation::Read, &source)?;
-        self.check_exchange(Operation::Write, &exchange)?;
+        self.check_destination(&exchange)?;
         Ok(Bindable { source, destination: Destination::Exchange(exchange) })
     }
 

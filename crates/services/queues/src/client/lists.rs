@@ -238,19 +238,14 @@ impl QueueClient {
         } else {
             self.check_queue(operation, name)?;
         }
+        let image = self.service.image();
+        let is_own_topic = || image.topic(name.topic_name().as_str()).is_some_and(|it| owner_of(&image, it).is_some());
         match self.find_push_queue(name) {
-            Err(ClientError::NoQueue(_)) if is_own_topic(&self.service.image(), name) => {
-                Err(ClientError::NotPushQueue(name.clone()))
-            }
+            Err(ClientError::NoQueue(_)) if is_own_topic() => Err(ClientError::NotPushQueue(name.clone())),
             Err(ClientError::NoQueue(_)) => Ok(None),
             queue => queue.map(Some),
         }
     }
-}
-
-/// Returns true if the topic of a missing list has the messages of a queue for Kafka clients.
-fn is_own_topic(image: &ClusterImage, name: &Name) -> bool {
-    image.topic(name.topic_name().as_str()).is_some_and(|topic| owner_of(image, topic).is_some())
 }
 
 /// Returns the topic of a missing list. A Kafka producer creates it if it writes before the first push, or after an idle list
@@ -258,6 +253,6 @@ fn is_own_topic(image: &ClusterImage, name: &Name) -> bool {
 fn plain_topic<'a>(image: &'a ClusterImage, name: &Name) -> Option<&'a TopicImage> {
     let topic = image.topic(name.topic_name().as_str())?;
     let is_plain =
-        !is_queue(topic) && !is_own_topic(image, name) && image.topology().queue_of_topic(topic.id).is_none();
+        !is_queue(topic) && owner_of(image, topic).is_none() && image.topology().queue_of_topic(topic.id).is_none();
     (is_plain && image.topology().queue(name).is_none()).then_some(topic)
 }

@@ -83,11 +83,14 @@ impl QueueClient {
     }
 
     pub(super) fn check_exchange(&self, operation: Operation, name: &Name) -> Result<(), ClientError> {
-        let checked = self.check(operation, "exchange", name);
-        // As the destination of a route, the default exchange lets each sender choose any queue.
-        let is_restricted =
-            || checked.is_err() || self.client().permissions(&self.service.image()).has_denial(operation);
-        if name.name.is_empty() && operation == Operation::Write && is_restricted() {
+        self.check(operation, "exchange", name)
+    }
+
+    /// Checks that the client may route messages to an exchange. With the default one, each sender can choose any queue.
+    pub(super) fn check_destination(&self, exchange: &Name) -> Result<(), ClientError> {
+        let checked = self.check_exchange(Operation::Write, exchange);
+        let has_denial = || self.client().permissions(&self.service.image()).has_denial(Operation::Write);
+        if exchange.name.is_empty() && (checked.is_err() || has_denial()) {
             return self.check_lease().and(Err(ClientError::AnyQueue(self.user())));
         }
         checked

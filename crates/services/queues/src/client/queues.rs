@@ -183,7 +183,7 @@ impl QueueClient {
         let (name, Some(exchange)) = (&queue.name, &queue.dead_letter_exchange) else { return Ok(()) };
         self.check_queue(Operation::Read, name)?;
         let Some(target) = queue.dead_letter_queue() else {
-            return self.check_exchange(Operation::Write, &name.sibling(exchange.clone()));
+            return self.check_destination(&name.sibling(exchange.clone()));
         };
         self.check_default_route(&target)?;
         self.share_queue_to_send_to(&target)?;

@@ -69,6 +69,9 @@ fn a_running_worker_does_not_take_the_name_of_a_queue_that_can_be_resumed() {
         at.send(Via::Kafka, 1).await.unwrap();
         at.client.delete_topic(at.name()).await.unwrap();
         at.client.topic_or_create(at.name()).await.unwrap_err();
+        at.send(Via::Redis, 2).await.unwrap_err();
+        at.amqp().await.unwrap().declare(at.name(), &[]).await.unwrap_err();
+        at.sqs().unwrap().create(json!({})).await.unwrap_err();
         at.create().await.unwrap();
         assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
     });
