@@ -35,6 +35,19 @@ fn check(broker: &Broker, kept: &KeptRecords) {
 }
 
 #[test]
+fn repair_finds_a_corrupt_manifest_of_the_controller() {
+    let (broker, _) = stopped_broker();
+    let manifest = the_one(&broker.data_dir().join("groups/0"), "manifest");
+    let bytes = std::fs::metadata(&manifest).unwrap().len();
+    for at in [0, bytes / 2, bytes - 1] {
+        flip(&manifest, at);
+        let found = repair(&broker, &[]);
+        assert!(!found.status.success() && found.stderr.contains("the controller's replica"), "{at}: {found:?}");
+        flip(&manifest, at);
+    }
+}
+
+#[test]
 fn repair_reports_lost_records_before_it_gives_them_up() {
     let (mut broker, mut kept) = killed_broker();
     let sound = repair(&broker, &["--accept-loss"]);

@@ -129,11 +129,11 @@ fn find(
     let groups = dir.join("groups");
     let failed = |reason| StartError::DataDirectory { path: groups.clone(), reason };
     let mut findings = Vec::new();
-    if let Some(corruption) = journal.group(RaftGroupId::CONTROLLER).corruption() {
-        let reason = format!(
-            "{corruption}; the controller's entries can't be repaired: restore the data directory from a backup"
-        );
-        findings.push(Finding::BeyondRepair(reason));
+    if let Err(reason) = check_controller(env, dir, journal) {
+        findings.push(Finding::BeyondRepair(format!(
+            "{reason}; the controller's replica can't be repaired: start the broker, which copies it from the others of its \
+             cluster, or restore the data directory from a backup"
+        )));
     }
     let mut found = corrupt;
     found.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
@@ -155,6 +155,13 @@ fn find(
         }
     }
     Ok(findings)
+}
+
+/// Checks the controller's manifest and log, as a start does.
+fn check_controller(env: &Env, dir: &Path, journal: &Journal) -> io::Result<()> {
+    let group = RaftGroupId::CONTROLLER;
+    let applied = checkpointed(&*env.disk, dir, group)?.map(|applied| applied.id.index);
+    raft::check_history(group, &journal.group(group), applied).map_err(io::Error::other)
 }
 
 /// Marks a conflicting replica, so that the next start replaces it. With the controller's replica, those of all replicated

@@ -22,7 +22,7 @@ use super::erased::ErasedMachine;
 use super::fsm::{CheckpointWaiter, Machine};
 use super::log_store::LogStore;
 use super::network::Network;
-use super::types::{LogId, log_id};
+use super::types::log_id;
 use super::{Raft, SharedMember, catch_up, election, followers, is_in_lease, runtime};
 use crate::{Config, MemberId, RaftError, Status, Timings};
 
@@ -150,7 +150,7 @@ async fn open(config: &Config, machine: Machine) -> Result<(Raft, bool), RaftErr
     let mut store = machine.log.clone();
     let group = config.group;
     let failed = |error: &dyn std::fmt::Display| RaftError::Storage { group, reason: error.to_string().into() };
-    check_history(group, store.log(), machine.checkpointed_id())?;
+    check_history(group, store.log(), machine.checkpointed_id().map(|id| id.index))?;
     settle(&mut store).await.map_err(|error| failed(&error))?;
     machine.replay().await.map_err(|error| failed(&error))?;
 
@@ -177,14 +177,16 @@ async fn take_part(raft: &Raft, config: &Config, is_new: bool) -> Result<(), Str
     Ok(())
 }
 
-/// Refuses to start from a journal and a manifest that do not belong together.
-fn check_history(group: RaftGroupId, log: &journal::GroupLog, applied: Option<LogId>) -> Result<(), RaftError> {
+/// Checks that a group's log in the journal belongs with its manifest, which ends with the entry at index `applied`.
+///
+/// # Errors
+/// [`RaftError::Lost`]. A member does not start with such a log.
+pub fn check_history(group: RaftGroupId, log: &journal::GroupLog, applied: Option<u64>) -> Result<(), RaftError> {
     let lost = |what: String| Err(RaftError::Lost { group, what: what.into() });
     if let Some(corruption) = log.corruption() {
         return lost(corruption.to_string());
     }
     let state = log.state();
-    let applied = applied.map(|id| id.index);
     if let Some(purged) = state.purged.map(|id| id.index).filter(|purged| applied < Some(*purged)) {
         let applied = applied.map_or("nothing".to_owned(), |index| format!("entry {index}"));
         return lost(format!("the journal begins after entry {purged}, but the manifest ends with {applied}"));
