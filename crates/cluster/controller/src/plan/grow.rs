@@ -31,7 +31,7 @@ pub(super) fn factors_in_use(image: &ClusterImage) -> BTreeSet<usize> {
 ///
 /// Steps are planned only while no shard is changing its members and no broker is temporarily offline, for at most
 /// [`Policy::moves`] shards at a time. Each step reduces the sum of the squares of all loads, so balancing always
-/// terminates and never reverses a step.
+/// terminates and never reverses a step. No step keeps a member whose disk is broken: such a shard has no replica to spare.
 pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i64) -> Option<ChangeShardMembers> {
     let nobody_is_away =
         image.brokers().all(|broker| broker.is_available() || policy.needs_replacement(broker, now_ms));
@@ -51,6 +51,7 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
         let free = movable.filter(|shard| !shards.iter().any(|change| change.shard == shard.id));
         let balance = Balance::new(image, &available, &loads);
         let steps = free.flat_map(|shard| balance.steps(shard)).filter(|(_, shard, _)| !with_pins.contains(&shard.id));
+        let steps = steps.filter(|(.., to)| !to.iter().any(|id| known.broken.contains(id)));
         let best = steps.min_by_key(|(change, shard, to)| (*change, shard.id, to.clone()));
         let Some((_, shard, to)) = best else { break };
         loads.change(&shard.members, &to, weight(shard));

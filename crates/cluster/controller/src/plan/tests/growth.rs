@@ -131,6 +131,22 @@ fn a_group_whose_members_change_counts_as_moving_though_its_voters_are_right() {
 }
 
 #[test]
+fn balancing_replaces_no_working_replica_beside_a_broken_one() {
+    for broken in (1..=3).map(BrokerId) {
+        let mut world = World::new(3);
+        world.create_topic("orders", 120, 3);
+        world.run();
+        let before = world.image().clone();
+        world.known.broken = [broken].into();
+        join(&mut world, 4);
+        let moved =
+            before.shards().filter_map(|it| world.image().shard(it.id).filter(|after| after.members != it.members));
+        let moved: Vec<_> = moved.collect();
+        assert!(!moved.is_empty() && moved.iter().all(|it| !it.members.contains(&broken)), "{moved:?}");
+    }
+}
+
+#[test]
 fn a_fourth_broker_gets_its_part_of_what_three_stored_and_led() {
     let mut world = World::new(3);
     world.create_topic("orders", 120, 3);
