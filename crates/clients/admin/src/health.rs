@@ -288,16 +288,18 @@ impl ClusterState {
         }
         let is_there = |id: &BrokerId| self.cluster.brokers.iter().any(|broker| broker.id == *id);
         let behind = counts.into_iter().filter(|(id, _)| is_there(id));
-        let problem = |(id, count): (BrokerId, usize)| Problem {
+        let problem = |(id, count): (BrokerId, usize)| {
+            Problem {
             what: format!("broker {id} is behind on {}", partitions(count)),
             hint: if self.has_reported(id) {
                 "see its other problem"
             } else if self.controller.is_none() {
                 "check that it runs: the controller can't mark a broker as offline until it has a leader"
             } else {
-                "it catches up automatically; if the lag of its shards does not shrink, read the broker's log"
+                "if it runs, it catches up automatically; if the lag of its shards does not shrink, read the broker's log"
             }
             .to_owned(),
+        }
         };
         behind.map(problem).collect()
     }

@@ -115,7 +115,13 @@ impl Client {
     /// Returns the cluster's error, for example for an unknown broker.
     pub async fn drain_broker(&self, id: BrokerId, is_drained: bool) -> Result<(), ClientError> {
         let change = if is_drained { Change::Append(id.to_string()) } else { Change::Subtract(id.to_string()) };
-        self.alter_settings(&Resource::AllBrokers, &[(DRAINED.to_owned(), change)], false).await
+        match self.alter_settings(&Resource::AllBrokers, &[(DRAINED.to_owned(), change)], false).await {
+            Err(ClientError::Rejected { code, message, .. }) => {
+                let action = if is_drained { "draining" } else { "ending the drain of" };
+                Err(ClientError::rejected(format!("{action} broker {id}"), code, message))
+            }
+            result => result,
+        }
     }
 }
 

@@ -63,6 +63,7 @@ impl PeerRequest for Describe {
             problems.extend(service.corrupt_replicas());
             problems.extend(service.lost_majority());
             problems.extend(service.catch_up_progress());
+            problems.extend(service.too_few_in_sync());
             Description {
                 problems,
                 features: controller::initial_levels(),
@@ -106,6 +107,28 @@ impl Health {
         let different = different.chain(clock_skew(&described));
         found.extend(different.map(|problem| (None, problem)));
         found
+    }
+
+    /// Returns a problem if partitions that this broker leads have fewer in-sync replicas than their topics demand.
+    fn too_few_in_sync(&self) -> Option<Problem> {
+        let image = self.image();
+        let mut topics = BTreeSet::new();
+        for (id, here) in self.shards.load().iter() {
+            let Some((shard, lead)) = image.shard(*id).zip(self.lead_of(*id)) else { continue };
+            let in_sync = shard.members.iter().filter(|member| self.is_in_sync(&image, &lead, **member)).count();
+            if lead.leader == self.id() && !lead.in_sync.is_empty() && in_sync < shard.members.len() {
+                let stored = here.shard.view().all().into_iter().filter_map(|it| image.topic_by_id(it.id.topic));
+                let demanding =
+                    stored.filter(|it| self.topics.settings(it).config.min_insync_replicas as usize > in_sync);
+                topics.extend(demanding.filter(|topic| !topic.is_internal()).map(|topic| topic.name.as_str()));
+            }
+        }
+        let more = if topics.len() > 1 { format!(" and {} more topics", topics.len() - 1) } else { String::new() };
+        let what = format!(
+            "partitions of {}{more} reject writes with acks=all: too few replicas are in sync",
+            topics.first()?
+        );
+        Some(Problem::limited(what, "bring the other replicas back, or lower min.insync.replicas until then"))
     }
 
     /// Returns a problem for each broker that has come back with an empty data directory, as long as Raft groups still

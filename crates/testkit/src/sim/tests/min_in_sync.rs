@@ -10,7 +10,7 @@ use wire::StrBytes;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ProduceRequest, TopicName};
 
-use super::operator::{cluster, create, metadata, until};
+use super::operator::{cluster, create, metadata, status, until};
 use super::takeovers::{BALANCING_TIME, leader, write_to};
 use crate::amqp::{AmqpClient, Event};
 use crate::sim::client::Connection;
@@ -83,6 +83,7 @@ fn a_broker_that_stores_nothing_leaves_the_in_sync_replicas() {
                 codes.any(|(_, code)| code == ErrorCode::NotEnoughReplicas)
             };
             assert!(until("rejected", is_rejected).await < Duration::from_secs(15));
+            until("named", async || status(&context).await.contains("partitions of orders reject writes")).await;
         });
     }
 }
