@@ -23,6 +23,7 @@ use crate::directory::sizes::Sizes;
 use crate::host::env::Env;
 use crate::host::memory::Memory;
 use crate::host::workers::Workers;
+use crate::leadership::conditions::SegmentWait;
 use crate::live_config::LiveConfig;
 use crate::members::untrusted::UntrustedReplicas;
 use crate::pause_lease::PauseLease;
@@ -72,7 +73,7 @@ pub struct Node {
     /// Tells when this broker may have missed changes.
     pub(crate) lease: PauseLease,
     /// See [`Node::sample_segment_wait`].
-    pub(crate) segment_wait: model::Mutex<std::time::Duration>,
+    pub(crate) segment_wait: model::Mutex<SegmentWait>,
     /// The free space that records may use.
     pub disk_space: Arc<DiskSpace>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use journal::Latency;
 
+use crate::leadership::conditions::SegmentWait;
 use crate::node::Node;
 use crate::problem::{Effect, Problem};
 
@@ -32,20 +33,20 @@ impl Node {
 
     /// Returns the time that the next write is likely to take.
     pub(crate) fn expected_write_time(&self) -> Duration {
-        let hung = Some(self.current_segment_wait()).filter(|wait| *wait >= SLOW);
-        self.journal.latency().expected().max(hung.unwrap_or(*self.segment_wait.lock()))
+        self.journal.latency().expected().max(self.segment_wait.lock().expected())
     }
 
-    /// Updates the mean wait for segments. Call it four times per second.
+    /// Updates the wait for segments. Call it four times per second.
     pub(crate) fn sample_segment_wait(&self) {
-        let sample = self.current_segment_wait().min(MAX_SAMPLE);
-        let mut mean = self.segment_wait.lock();
-        *mean = mean.mul_f64(1.0 - SAMPLE_WEIGHT) + sample.mul_f64(SAMPLE_WEIGHT);
+        let last = self.current_segment_wait();
+        let mut wait = self.segment_wait.lock();
+        let mean = wait.mean.mul_f64(1.0 - SAMPLE_WEIGHT) + last.min(MAX_SAMPLE).mul_f64(SAMPLE_WEIGHT);
+        *wait = SegmentWait { last, mean };
     }
 
     /// Returns the mean time for which recent writes have waited for the journal, or in a cluster for segments.
     pub fn write_latency(&self) -> Duration {
-        self.journal.latency().mean().max(*self.segment_wait.lock())
+        self.journal.latency().mean().max(self.segment_wait.lock().mean)
     }
 
     /// Returns a problem if a disk has not responded for a while, or if writes keep taking long.

@@ -100,8 +100,8 @@ impl Node {
         }
         let voters = shard.group().members().all_voters();
         let connected = self.links.connected(voters.clone());
-        let works = |it: &MemberId| *it == self.voter() || (connected.contains(it) && !hung.contains(&it.broker()));
-        connected.iter().any(|it| !works(it)) && !has_majority(&voters, works)
+        let is_up = |it: &MemberId| *it == self.voter() || connected.contains(it);
+        !blockers(&voters, is_up, |it| *it != self.voter() && hung.contains(&it.broker())).is_empty()
     }
 
     /// Returns a shard's other voters whose condition `matches`, unless a majority can write.
@@ -111,6 +111,16 @@ impl Node {
             .retain(|id| *id != self.id() && shard.group().members().all_voters().iter().any(|it| it.broker() == *id));
         if brokers.is_empty() || self.links.has_writable_majority(shard, true) { BTreeSet::new() } else { brokers }
     }
+}
+
+/// Returns the running members with bad disks, if their group has no majority without them.
+pub(crate) fn blockers<T: Copy, M: Copy + IntoIterator<Item = T>>(
+    members: M,
+    is_up: impl Fn(T) -> bool,
+    is_bad: impl Fn(T) -> bool,
+) -> Vec<T> {
+    let is_blocked = !has_majority(members, |it| is_up(it) && !is_bad(it));
+    members.into_iter().filter(|it| is_blocked && is_up(*it) && is_bad(*it)).collect()
 }
 
 impl Links {

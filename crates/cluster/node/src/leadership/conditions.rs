@@ -19,6 +19,20 @@ const MIN_SLOW_MS: u64 = journal::Latency::SLOW.as_millis() as u64;
 /// How many times slower than the majority a broker must be to be too slow. If all disks are slow, a transfer gains nothing.
 const SLOW_FACTOR: u64 = 4;
 
+/// The time for which this broker's shards wait for their files: the last sample, and the mean.
+#[derive(Default)]
+pub(crate) struct SegmentWait {
+    pub(crate) last: Duration,
+    pub(crate) mean: Duration,
+}
+
+impl SegmentWait {
+    /// Returns the time that the next write is likely to wait.
+    pub(crate) fn expected(&self) -> Duration {
+        if self.last >= STUCK_AFTER { self.last } else { self.mean }
+    }
+}
+
 /// The faults of a broker that keeps running. The default is a broker without any.
 ///
 /// Brokers send this type to each other, so the fields must keep their names and types.

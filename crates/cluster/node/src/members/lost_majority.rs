@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use model::{BrokerId, RaftGroupId, has_majority};
 use raft::MemberId;
 
+use crate::leadership::bad_disk::blockers;
 use crate::leadership::conditions::Condition;
 use crate::node::Node;
 use crate::problem::Problem;
@@ -45,9 +46,8 @@ impl Node {
         let unwritable = self.links.conditions.brokers(|it| it.hangs() || it.rejects_writes);
         let mut blocking = BTreeSet::new();
         let mut needs = |members: &[BrokerId], bad: &BTreeSet<BrokerId>| {
-            let is_blocked = members.len() > 1 && !has_majority(members, |id| !bad.contains(id) && !self.has_lost(*id));
-            let needed: Vec<BrokerId> = members.iter().copied().filter(|id| is_blocked && bad.contains(id)).collect();
-            blocking.extend(needed.iter().copied());
+            let needed = blockers(members, |id| members.len() > 1 && !self.has_lost(*id), |id| bad.contains(id));
+            blocking.extend(needed.iter().map(|id| **id));
             !needed.is_empty()
         };
         let mut effects = Vec::new();

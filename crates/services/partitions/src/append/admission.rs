@@ -148,8 +148,8 @@ impl Partitions {
         if topic.mirror.is_some() && replica.partition.mirror().is_some() {
             return Err(ErrorCode::NotLeaderOrFollower.into()); // the shard is about to apply the promotion
         }
+        self.backups.check_fence()?;
         if image.topology().queue_of_topic(topic.id).is_some_and(|it| it.options.empty_timeout_ms.is_some()) {
-            self.backups.check_fence()?;
             let reason = format!("{} is a list that may be deleted when it is empty; try again", topic.name);
             return Err(Rejected::because(ErrorCode::LeaderNotAvailable, reason));
         }
@@ -172,7 +172,7 @@ impl Partitions {
                 return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
             }
         }
-        self.admit_bytes(&shard, batch.len())?;
+        self.reserve_space(&shard, batch.len())?;
         let needs_schema = NeedsSchema::of(&settings.config);
         let position = write.position;
         Ok(Admitted { position, shard, partition, batch, recompression, needs_schema, min_replicas, transactional })
