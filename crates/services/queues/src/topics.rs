@@ -43,9 +43,14 @@ pub(crate) fn owner_of<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Optio
     let name = topic.queue_owner()?;
     let is_owner = match image.topic(name).and_then(|queue| queue.queue_source()) {
         Some(source) => source == topic.name.as_str(),
-        None => image.settings(&Resource::Group(name.to_owned())).is_some_and(|settings| !settings.is_empty()),
+        None => has_settings(image, name),
     };
     is_owner.then_some(name)
+}
+
+/// Returns true if a group has settings, as that of a queue does until the queue is deleted.
+pub(crate) fn has_settings(image: &ClusterImage, group: &str) -> bool {
+    image.settings(&Resource::Group(group.to_owned())).is_some_and(|settings| !settings.is_empty())
 }
 
 /// Returns the topic that was created for a queue of any kind.

@@ -144,4 +144,9 @@ fn a_queue_whose_topic_for_workers_was_deleted_is_continued_or_deleted_but_not_r
     run(at, &["queue", "delete", "jobs", "--yes"]);
     run(at, &on_other);
     assert_eq!(json(at, &["queue", "describe", "jobs"])["ready"], 0);
+
+    run(at, &["queue", "send", "jobs", "3"]);
+    run(at, &["topic", "delete", "jobs", "--yes"]);
+    run(at, &on_other);
+    assert_eq!(json(at, &["queue", "describe", "jobs"])["ready"], 1);
 }

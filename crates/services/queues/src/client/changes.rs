@@ -117,11 +117,9 @@ impl QueueClient {
                 return self.confirm_applied(&declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
-            if image
-                .topic(&own_topic_name(name.as_str()))
-                .is_some_and(|own| owner_of(&image, own) == Some(name.as_str()))
-            {
-                let reason = "a queue for Kafka clients has this name; `tidelog queue create` resumes it";
+            let own_topic = image.topic(&own_topic_name(name.as_str()));
+            if own_topic.and_then(|topic| owner_of(&image, topic)) == Some(name.as_str()) {
+                let reason = "a queue for Kafka clients has this name; repeat its `tidelog queue create`, or delete it";
                 return Err(ClientError::NoTopic(queue.name, reason.to_owned()));
             }
             let is_taken =

@@ -17,7 +17,7 @@ use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
 use crate::push::routes::has_route_to;
 use crate::service::Queues;
-use crate::topics::owner_of;
+use crate::topics::{has_settings, owner_of};
 
 /// The checked topics of a new queue.
 struct Plan {
@@ -86,7 +86,8 @@ impl Queues {
 
         self.prepare_dead_letters(client, dead_letters).await?;
         // Perhaps only the topic for workers was deleted. The image is current, since the queue was locked before.
-        let is_resumed = self.image().topic(&parts.source).is_some_and(|it| it.queue_owner() == Some(name));
+        let is_resumed = self.image().topic(&parts.source).is_some_and(|it| it.queue_owner() == Some(name))
+            || (!parts.from_beginning && has_settings(&self.image(), name));
         let begin = if is_resumed { GroupChange::Resume } else { GroupChange::Reset };
         if let Some(own) = own_source {
             if let Some(existing) = self.create_unless_taken(client, own).await? {
