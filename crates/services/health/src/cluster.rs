@@ -22,6 +22,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest difference between two clocks that is not reported. It is well above [`ANSWER_TIMEOUT`].
 const MAX_SKEW_MS: u64 = 5_000;
 
+/// The maximum number of topics that a problem names.
+const MAX_NAMED: usize = 5;
+
 /// Asks a broker to describe itself.
 #[derive(Serialize, Deserialize)]
 pub struct Describe {}
@@ -123,12 +126,13 @@ impl Health {
                 topics.extend(demanding.filter(|topic| !topic.is_internal()).map(|topic| topic.name.as_str()));
             }
         }
-        let more = if topics.len() > 1 { format!(" and {} more topics", topics.len() - 1) } else { String::new() };
-        let what = format!(
-            "partitions of {}{more} reject writes with acks=all: too few replicas are in sync",
-            topics.first()?
-        );
-        Some(Problem::limited(what, "bring the other replicas back, or lower min.insync.replicas until then"))
+        let mut names = topics.iter().copied().take(MAX_NAMED).collect::<Vec<_>>().join(", ");
+        if topics.len() > MAX_NAMED {
+            names += &format!(" and {} more", topics.len() - MAX_NAMED);
+        }
+        let what = format!("partitions of {names} reject writes with acks=all: too few replicas are in sync");
+        let hint = "bring the other replicas back, or lower min.insync.replicas until then";
+        (!topics.is_empty()).then(|| Problem::limited(what, hint))
     }
 
     /// Returns a problem for each broker that has come back with an empty data directory, as long as Raft groups still

@@ -134,9 +134,10 @@ impl Repair {
                      that a replica waits for, or accept the loss with --accept-loss"
                 .into()),
             (_, 1..) if self.accept_loss => {
-                Err(format!("{beyond_repair} Raft groups can't be repaired; all other problems are repaired").into())
+                Err(format!("{beyond_repair} of the Raft groups can't be repaired; all other problems are repaired")
+                    .into())
             }
-            _ => Err(format!("{beyond_repair} Raft groups can't be repaired").into()),
+            _ => Err(format!("{beyond_repair} of the Raft groups can't be repaired").into()),
         }
     }
 }

@@ -9,7 +9,7 @@ use config::BrokerConfig;
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, RaftGroupId};
-use raft::MemberId;
+use raft::{MemberId, RaftError};
 use shard::{Loss, LostRecords};
 
 use crate::directory::meta::{self, Meta};
@@ -131,8 +131,9 @@ fn find(
     let mut findings = Vec::new();
     if let Err(reason) = check_controller(env, dir, journal) {
         findings.push(Finding::BeyondRepair(format!(
-            "{reason}; the controller's replica can't be repaired: start the broker, which copies it from the others of its \
-             cluster, or restore the data directory from a backup"
+            "the controller's replica in {} can't be repaired: {reason}; restore the data directory from a backup, or in a \
+             cluster start the broker, which copies the replica from the others",
+            group_dir(dir, RaftGroupId::CONTROLLER).display()
         )));
     }
     let mut found = corrupt;
@@ -161,7 +162,10 @@ fn find(
 fn check_controller(env: &Env, dir: &Path, journal: &Journal) -> io::Result<()> {
     let group = RaftGroupId::CONTROLLER;
     let applied = checkpointed(&*env.disk, dir, group)?.map(|applied| applied.id.index);
-    raft::check_history(group, &journal.group(group), applied).map_err(io::Error::other)
+    raft::check_history(group, &journal.group(group), applied).map_err(|error| match error {
+        RaftError::Lost { what, .. } => io::Error::other(what.to_string()), // without the advice to run this command
+        other => io::Error::other(other),
+    })
 }
 
 /// Marks a conflicting replica, so that the next start replaces it. With the controller's replica, those of all replicated
