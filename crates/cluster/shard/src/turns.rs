@@ -6,26 +6,33 @@ use std::collections::btree_map::Entry;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::task::Wake;
+use std::time::Duration;
 
-use futures::future::{FutureExt, pending, select_all};
+use futures::future::{FutureExt, select_all};
 use model::Mutex;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::waiters::{Subscription, Waiters};
 
 /// The maximum number of workers whose last turn is remembered. Beyond it, all of them count as new.
 const MAX_REMEMBERED: usize = 4096;
 
-/// A worker, by the hash of its name. Workers with the same name share a place, and wake together.
+/// The time for which a worker lets each one ahead of it take a record that has become due, and the most that it counts.
+const HEAD_START: Duration = Duration::from_millis(2);
+const MAX_AHEAD: usize = 10;
+
+/// A worker, by the hash of its name. Workers with the same name share a place, and wake together. Those without a name
+/// come after all others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct WorkerKey(u64);
+pub struct WorkerKey(Option<u64>);
 
 impl WorkerKey {
     /// Returns the key for a name.
     pub fn of(name: &str) -> Self {
         let mut hasher = DefaultHasher::new();
         name.hash(&mut hasher);
-        WorkerKey(hasher.finish())
+        WorkerKey((!name.is_empty()).then(|| hasher.finish()))
     }
 }
 
@@ -51,8 +58,15 @@ struct State {
     idle: BTreeMap<(u64, WorkerKey), watch::Sender<()>>,
     /// True if the last change found no worker waiting.
     has_unseen_change: bool,
-    /// True while a worker that was told of a record is on its way. Nobody wakes meanwhile, since a nearer worker would win.
-    is_promised: bool,
+    /// The worker that was told of a record, and is on its way. Nobody wakes meanwhile, since a nearer worker would win.
+    promised: Option<WorkerKey>,
+}
+
+impl State {
+    fn place_of(&self, worker: WorkerKey) -> (u64, WorkerKey) {
+        let last_turn = self.last_turns.get(&worker).copied().unwrap_or(0);
+        (if worker.0.is_some() { last_turn } else { u64::MAX }, worker)
+    }
 }
 
 /// Removes a worker from the line when its last request stops waiting.
@@ -75,13 +89,18 @@ impl Turns {
             if std::mem::take(&mut state.has_unseen_change) {
                 return;
             }
-            let key = (state.last_turns.get(&worker).copied().unwrap_or(0), worker);
+            let key = state.place_of(worker);
             (Place { line: &self.line, key }, state.idle.entry(key).or_default().subscribe())
         };
         signal.changed().await.ok(); // `signal` is dropped before `_place`
     }
 
-    /// Moves a worker to the end of the line, since it gets records.
+    fn count_ahead_of(&self, worker: WorkerKey) -> usize {
+        let state = self.line.0.lock();
+        state.idle.range(..state.place_of(worker)).take(MAX_AHEAD).count()
+    }
+
+    /// Moves a worker to the end of the line, since it has got records.
     pub fn note_turn(&self, worker: WorkerKey) {
         let mut state = self.line.0.lock();
         if state.last_turns.len() >= MAX_REMEMBERED {
@@ -100,35 +119,39 @@ impl Turns {
     /// Gives the turn to a worker that will take its records with another request, unless another worker has it. It lasts until
     /// any worker looks for records, or until [`Turns::end_promise`].
     pub fn promise(&self, worker: WorkerKey) -> bool {
-        let is_free = !std::mem::replace(&mut self.line.0.lock().is_promised, true);
-        if is_free {
-            self.note_turn(worker);
-        }
+        let mut state = self.line.0.lock();
+        let is_free = state.promised.is_none();
+        state.promised.get_or_insert(worker);
         is_free
     }
 
-    /// Notes that a worker is about to look for records.
-    pub fn note_look(&self) {
-        self.line.0.lock().is_promised = false;
+    /// Notes that a worker is about to look for records. Returns the worker of the promise, which it probably is.
+    pub fn note_look(&self) -> Option<WorkerKey> {
+        self.line.0.lock().promised.take()
     }
 
     /// Gives up waiting for the worker of a promise. Wakes all workers if it has not come, or if records are left.
     pub fn end_promise(&self, has_records: bool) {
         let mut state = self.line.0.lock();
-        if std::mem::take(&mut state.is_promised) || has_records {
+        if state.promised.take().is_some() || has_records {
             state.has_unseen_change = state.idle.is_empty();
             state.idle.clear();
         }
     }
 }
 
-impl<P: AsRef<Turns>> WaitedFor<P> {
-    /// Returns when one of the partitions has changed, and it is this worker's turn.
-    pub async fn changed(&self, worker: WorkerKey) {
-        if self.0.is_empty() {
-            return pending().await;
-        }
-        select_all(self.0.iter().map(|partition| (**partition).as_ref().wait(worker).boxed())).await;
+impl<P: AsRef<Turns> + Send + Sync> WaitedFor<P> {
+    /// Returns when it is this worker's turn: after a change of a partition, or after `due`, when a record becomes available.
+    pub async fn changed(&self, worker: WorkerKey, due: Instant) {
+        let all = || self.0.iter().map(|partition| (**partition).as_ref());
+        let timer = async {
+            sleep_until(due).await;
+            let ahead = all().map(|turns| turns.count_ahead_of(worker)).sum::<usize>().min(MAX_AHEAD);
+            if ahead > 0 {
+                sleep(HEAD_START * ahead as u32).await;
+            }
+        };
+        select_all(all().map(|turns| turns.wait(worker).boxed()).chain([timer.boxed()])).await;
     }
 
     /// Ends the wait after the request has checked `partitions` for records.
@@ -147,7 +170,7 @@ impl<P: AsRef<Turns>> Drop for WaitedFor<P> {
 impl Wake for Line {
     fn wake(self: Arc<Self>) {
         let mut state = self.0.lock();
-        if !state.is_promised {
+        if state.promised.is_none() {
             state.has_unseen_change = state.idle.pop_first().is_none();
         }
     }
@@ -173,11 +196,9 @@ mod tests {
     fn a_worker_stays_in_line_until_its_last_request_ends() {
         let turns = Turns::on(Arc::new(Box::<Waiters>::default()));
         let mut requests = [(); 2].map(|()| Box::pin(turns.wait(WorkerKey::of("a"))));
-        assert!(
-            requests
-                .iter_mut()
-                .all(|request| request.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending())
-        );
+        for request in &mut requests {
+            assert!(request.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        }
         let idle = requests.map(|request| {
             drop(request);
             turns.line.0.lock().idle.len()

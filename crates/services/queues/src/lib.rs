@@ -69,6 +69,5 @@ pub use shares::member::{NextStep, ShareMember, ShareResults};
 pub use shares::offsets::StartOffset;
 pub use shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH};
 pub use shares::settings::{DeadLetters, ShareSettings};
-pub use shares::workers::SessionConsumer;
-pub use shares::workers::Worker;
+pub use shares::workers::{SessionConsumer, Worker};
 pub use topics::readers_of;

@@ -60,26 +60,14 @@ impl Queues {
         if let Err(throttle_time_ms) = consumer.client.may_lock() {
             return Fetched { read: None, throttle_time_ms };
         }
-        let read = self.read_until(requested, reader, consumer, deadline).await;
-        let throttle_time_ms = consumer.client.charge_locked(read.iter().map(Read::bytes).sum());
-        Fetched { read: Some(read), throttle_time_ms }
-    }
-
-    async fn read_until(
-        self: &Arc<Self>,
-        requested: &Arc<[PartitionRead]>,
-        reader: &Reader,
-        consumer: LaneConsumer<'_>,
-        deadline: Instant,
-    ) -> Vec<Read> {
         let arrived = Instant::now();
         let viewer = Viewer::of(consumer.client.id);
         if viewer == Some(Viewer::RetriesOnError) {
             timeout_at(deadline, reader.disconnected.requested()).await.ok(); // prevents a busy loop in the viewer
         }
-        loop {
+        let read: Vec<Read> = loop {
             if reader.disconnected.is_requested() {
-                return requested.iter().map(|_| Read::default()).collect(); // nobody would get the records
+                break requested.iter().map(|_| Read::default()).collect(); // nobody would get the records
             }
             let parts = self.parts(requested, reader, viewer);
             let mut limits = self.limits(&parts, consumer.client);
@@ -102,14 +90,16 @@ impl Queues {
             let deadline = if waits_for_commit { deadline.min(arrived + WAIT_FOR_COMMIT) } else { deadline };
             let has_answer = |read: &Read| read.error.is_some() || read.bytes() > 0 || read.preferred.is_some();
             if read.iter().any(has_answer) || Instant::now() >= deadline {
-                return read;
+                break read;
             }
             tokio::select! {
                 biased;
                 () = reader.disconnected.requested() => {}
                 _ = timeout_at(deadline, self.wait_for_records(&limits, &read, deadline)) => {}
             }
-        }
+        };
+        let throttle_time_ms = consumer.client.charge_locked(read.iter().map(Read::bytes).sum());
+        Fetched { read: Some(read), throttle_time_ms }
     }
 
     fn parts(&self, requested: &[PartitionRead], reader: &Reader, viewer: Option<Viewer>) -> Vec<Part> {
@@ -184,7 +174,9 @@ impl Queues {
                 changes.extend(commits)
             } else {
                 // All lanes of a queue wait for the same records.
-                let worker = format!("connection-{}-{}", self.id(), limit.holder.connection);
+                // A worker has a connection to each broker, and may be busy on another. So only the local one takes turns.
+                let name = format!("connection-{}", limit.holder.connection);
+                let worker = move |leader| if leader == self.id() { name.clone() } else { String::new() };
                 changes.push(self.wait_for_source(&limit.lane.queue, &limit.lane.source, worker, deadline).boxed())
             }
         }

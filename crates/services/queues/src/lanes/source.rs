@@ -65,7 +65,7 @@ pub(crate) enum Order {
         queue: String,
         partitions: Vec<PartitionId>,
         at_most_ms: u64,
-        /// The name under which the worker keeps its turn. Earlier versions do not send it.
+        /// The name under which the worker keeps its turn. Without one, as from earlier versions, it comes last.
         #[serde(default)]
         worker: String,
     },
@@ -198,17 +198,18 @@ impl Queues {
     }
 
     /// Waits until the source topic may have an available record for a queue, and it is this worker's turn.
+    /// `worker` returns its name at a leader.
     pub(crate) async fn wait_for_source(
         self: &Arc<Self>,
         queue: &str,
         source: &str,
-        worker: String,
+        worker: impl Fn(BrokerId) -> String,
         deadline: Instant,
     ) {
         let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
         let at_most_ms = u64::try_from(at_most.as_millis()).unwrap_or(0);
         let waits = self.leaders_of(source).into_iter().map(|(leader, partitions)| {
-            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms, worker: worker.clone() };
+            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms, worker: worker(leader) };
             Box::pin(async move {
                 if self.send_order(leader, order).await.is_err() {
                     tokio::time::sleep(RETRY_BACKOFF).await;

@@ -254,11 +254,11 @@ impl Relay {
             if !self.deliver().await {
                 let id = self.next_consumer()?.id;
                 let (service, group, source) = (self.service.clone(), self.group.clone(), self.source.clone());
-                let (worker, deadline) = (service.relay_member(id), Instant::now() + MAX_WAIT);
-                return Some((
-                    id,
-                    async move { service.wait_for_source(&group, &source, worker, deadline).await }.boxed(),
-                ));
+                let deadline = Instant::now() + MAX_WAIT;
+                let wait = async move {
+                    service.wait_for_source(&group, &source, |_| service.relay_member(id), deadline).await
+                };
+                return Some((id, wait.boxed()));
             }
         }
         Some((self.next_consumer()?.id, ready(()).boxed()))

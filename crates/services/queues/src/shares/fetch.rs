@@ -92,12 +92,12 @@ impl Queues {
                 others.for_each(|partition| partition.turns.pass_on());
                 return taken;
             }
-            let until = self.shares.next_expiry(&partitions, fetch.deadline);
+            let due = self.shares.next_expiry(&partitions, fetch.deadline);
             waited = WaitedFor(partitions);
             tokio::select! {
                 biased;
                 () = fetch.disconnects() => {}
-                _ = timeout_at(until, waited.changed(worker)) => {}
+                _ = timeout_at(fetch.deadline, waited.changed(worker, due)) => {}
             }
         }
     }
@@ -121,7 +121,7 @@ impl Queues {
             if !free.is_empty() || Instant::now() >= deadline {
                 break free;
             }
-            timeout_at(self.shares.next_expiry(&waited.0, deadline), waited.changed(worker)).await.ok();
+            timeout_at(deadline, waited.changed(worker, self.shares.next_expiry(&waited.0, deadline))).await.ok();
         };
         waited.0.retain(|partition| partition.flight().records.has_later()); // another worker must watch for those
         for partition in free {
@@ -153,12 +153,12 @@ impl Queues {
         for (id, opened) in opened {
             let taken = match opened {
                 Ok(partition) if acquirer.remaining > 0 && max_bytes > 0 => {
-                    partition.turns.note_look();
+                    let worker = partition.turns.note_look().unwrap_or_else(|| WorkerKey::of(&member.id));
                     let (after, taken) =
                         partition.acquire(self, acquirer, max_bytes, fetch.whole_batches, settings).await;
                     acquirer = after;
                     if taken.as_ref().is_ok_and(|taken| !taken.acquired.is_empty()) {
-                        partition.turns.note_turn(WorkerKey::of(&member.id));
+                        partition.turns.note_turn(worker);
                     }
                     taken
                 }

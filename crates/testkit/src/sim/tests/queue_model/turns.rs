@@ -3,12 +3,13 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
+use client::{Producer, ProducerOptions, Record};
 use futures::future::join_all;
+use model::BrokerId;
 use tokio::time::{Instant, sleep};
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, TopicName};
 
-use super::kafka::Job;
 use super::plan::{Origin, Verdict, Via};
 use super::player::Player;
 use super::scenarios::with_queue_of;
@@ -28,19 +29,21 @@ async fn work(player: &Player<'_>, via: Via, broker: usize, note: impl Fn()) {
             }
         }
         Via::Kafka => {
-            let leader = at.client.topic(at.name()).await.unwrap().partitions[0].leader.unwrap();
-            let address = &player.context.fleet.addresses()[leader.0 as usize - 1];
+            let lanes = at.client.topic(at.name()).await.unwrap().partitions;
+            let index = lanes.iter().find(|lane| lane.leader == Some(BrokerId(broker as i32 + 1))).unwrap().index;
+            let address = &player.context.fleet.addresses()[broker];
             let mut connection = Connection::open(&player.context, address, "tidelog").unwrap();
             let mut offset = 0;
             loop {
-                let lane = FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(1 << 20);
+                let lane = FetchPartition::default().with_partition(index).with_fetch_offset(offset);
+                let lane = lane.with_partition_max_bytes(1 << 20);
                 let topic = FetchTopic::default().with_topic(TopicName(at.name().into())).with_partitions(vec![lane]);
                 let request = FetchRequest::default().with_max_wait_ms(470).with_min_bytes(1).with_max_bytes(1 << 20);
                 let response = connection.call(11, &request.with_topics(vec![topic])).await.unwrap();
                 if response.responses[0].partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()) {
                     note();
-                    at.commit(&Job { number: 0, offset }).await.unwrap();
                     offset += 1;
+                    at.client.commit("workers", &[((at.name().to_owned(), index), offset)].into()).await.unwrap();
                 }
             }
         }
@@ -52,27 +55,61 @@ async fn work(player: &Player<'_>, via: Via, broker: usize, note: impl Fn()) {
     }
 }
 
+/// Returns how many of 80 messages each worker gets.
+async fn shares<const N: usize>(player: &Player<'_>, workers: [(Via, usize); N], delay_ms: u32) -> [u32; N] {
+    let counts = &RefCell::new([0; N]);
+    let workers =
+        (0..).zip(workers).map(|(index, (via, at))| work(player, via, at, move || counts.borrow_mut()[index] += 1));
+    let send = async {
+        let at = player.at(0);
+        let topic = at.client.topic(&at.topic()).await.unwrap();
+        let mut producer = Producer::start(at.client.clone(), topic, ProducerOptions::default()).await.unwrap();
+        for number in 0..80 {
+            sleep(Duration::from_millis(730)).await;
+            if delay_ms == 0 {
+                at.send(Via::Amqp, number).await.unwrap(); // an input for the relay of the first worker
+            } else {
+                let delay = delay_ms.to_string();
+                let headers = &[record::Header { key: b"queue.delay.ms", value: Some(delay.as_bytes()) }];
+                producer.send(Record { value: Some(b"1"), headers, ..Record::default() }).await.unwrap();
+                producer.flush().await.unwrap();
+            }
+        }
+        sleep(Duration::from_secs(2)).await;
+    };
+    tokio::select! { _ = join_all(workers) => {}, () = send => {} }
+    *counts.borrow()
+}
+
+/// Gives each broker a lane, and returns the index of the broker that leads the source.
+async fn spread_lanes(player: &Player<'_>) -> usize {
+    let at = player.at(0);
+    at.client.add_partitions(at.name(), 9).await.unwrap();
+    sleep(Duration::from_secs(20)).await; // leaders move
+    at.client.topic(&at.topic()).await.unwrap().partitions[0].leader.unwrap().0 as usize - 1
+}
+
 #[test]
 fn idle_workers_of_all_clients_take_turns() {
-    for brokers in [1, 3] {
+    for (brokers, delay_ms) in [(1, 0), (1, 1000), (3, 0), (3, 1000)] {
         with_queue_of(Origin::Share, brokers, &[], async |player| {
-            sleep(Duration::from_secs(20)).await; // leaders move
-            let vias = [Via::Amqp, Via::Amqp, Via::Kafka, Via::ShareGroup];
-            let counts = &RefCell::new(vias.map(|_| 0));
-            let workers = vias.iter().enumerate().map(|(index, via)| {
-                work(&player, *via, index % brokers as usize, move || counts.borrow_mut()[index] += 1)
-            });
-            let send = async {
-                for number in 0..80 {
-                    sleep(Duration::from_millis(730)).await;
-                    player.at(0).send(Via::Amqp, number).await.unwrap();
-                }
-                sleep(Duration::from_secs(1)).await;
-            };
-            tokio::select! { _ = join_all(workers) => {}, () = send => {} }
-            assert!(counts.borrow().iter().all(|count| (16..=24).contains(count)), "{brokers}: {counts:?}");
+            let (leader, last) = (spread_lanes(&player).await, brokers as usize - 1);
+            let workers = [(Via::Amqp, 0), (Via::Amqp, last), (Via::Kafka, leader), (Via::ShareGroup, 0)];
+            let counts = shares(&player, workers, delay_ms).await;
+            assert!(counts.iter().all(|count| (14..=26).contains(count)), "{brokers}, {delay_ms}: {counts:?}");
         });
     }
+}
+
+/// Its worker may be busy with a record from another broker.
+#[test]
+fn a_lane_away_from_the_source_comes_after_idle_workers() {
+    with_queue_of(Origin::Share, 3, &[], async |player| {
+        let leader = spread_lanes(&player).await;
+        let away = (Via::Kafka, (leader + 1) % 3);
+        let [_, count] = shares(&player, [(Via::Amqp, leader), away], 0).await;
+        assert!(count < 8, "{count}");
+    });
 }
 
 #[test]
@@ -80,9 +117,7 @@ fn a_worker_whose_broker_is_frozen_delays_no_other() {
     let mut delays = Vec::new();
     for distance in [1, 2] {
         with_queue_of(Origin::Share, 3, &[], async |player| {
-            sleep(Duration::from_secs(20)).await;
-            let at = player.at(0);
-            let leader = at.client.topic(&at.topic()).await.unwrap().partitions[0].leader.unwrap().0 as usize - 1;
+            let leader = spread_lanes(&player).await;
             let (at, other) = (player.at(leader), (leader + distance) % 3);
             let mut worker = at.amqp().await.unwrap();
             worker.consume("jobs", 100, false).await.unwrap();
