@@ -18,8 +18,7 @@ pub enum ManifestError {
     },
     /// Bytes that were durable have changed.
     #[error(
-        "{path} is corrupt at byte {position}: {what}; restore the file, or remove the group's data, which is then \
-         copied from another broker"
+        "{path} is corrupt at byte {position}: {what}; restore the file, unless another broker has a replica to copy"
     )]
     Corrupt {
         /// The corrupt file.
