@@ -22,7 +22,6 @@
 //! | `catch_up` | copying the leader's state to a member that is behind |
 //! | `repair`, `leave`, `sweep` | discarding corrupt entries; removing a shard; removing directories without an owner |
 //! | `partition`, `view`, `waiters` | the partitions as readers see them |
-//! | `turns` | the order in which the idle workers of a share group wake |
 //! | `limits` | the bounds of the crate, with their reasons |
 
 mod append;
@@ -55,7 +54,6 @@ mod shard;
 mod sweep;
 mod transaction_steps;
 mod transactions;
-mod turns;
 mod view;
 mod waiters;
 
@@ -75,6 +73,5 @@ pub use repair::{Loss, LostRecords, accept, examine, newest_state};
 pub use shard::{Options, Shard};
 pub use sweep::sweep;
 pub use transactions::OpenTransaction;
-pub use turns::{Turns, WaitedFor, WorkerKey};
 pub use view::View;
-pub use waiters::{Wait, Waiters};
+pub use waiters::{Subscription, Wait, Waiters};

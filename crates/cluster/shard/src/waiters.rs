@@ -30,13 +30,14 @@ impl Waiters {
 }
 
 /// An entry in the lists of some partitions, until it is dropped.
-pub(crate) struct Subscription {
+pub struct Subscription {
     key: u64,
     joined: Vec<Arc<dyn AsRef<Waiters> + Send + Sync>>,
 }
 
 impl Subscription {
-    pub(crate) fn new<P>(partitions: impl IntoIterator<Item = Arc<P>>, waker: &Waker) -> Self
+    /// Wakes `waker` at each change of the partitions.
+    pub fn new<P>(partitions: impl IntoIterator<Item = Arc<P>>, waker: &Waker) -> Self
     where
         P: AsRef<Waiters> + Send + Sync + 'static,
     {

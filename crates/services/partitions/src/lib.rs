@@ -38,6 +38,7 @@ pub use read::nearby::Nearness;
 pub use read::once::{Reader, check_epoch};
 pub use read::part::{Fetched, Key, PartitionRead, Read};
 pub use read::remote::{RemoteReads, RemoteRequest};
+pub use read::turns::{Turns, WaitedFor, WorkerKey};
 pub use read::wait::read_once;
 pub use service::Partitions;
 pub use shard::{ActiveProducer, Appended, Partition};

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures::future::{join_all, select_all};
 use model::{BrokerId, ErrorCode, PartitionId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds};
+use partitions::WorkerKey;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
-use shard::WorkerKey;
 use share::{AcknowledgedBatch, Acknowledgement};
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::{join_all, pending, try_join_all};
 use model::{ErrorCode, PartitionId};
 use node::Stop;
-use shard::{WaitedFor, WorkerKey};
+use partitions::{WaitedFor, WorkerKey};
 use share::Acquirer;
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use model::Mutex;
 use node::{LedPartition, LogLimit};
-use shard::Turns;
+use partitions::Turns;
 use share::{InFlight, Now, ShareKey, ShareState};
 use tokio::time::Instant;
 

@@ -9,8 +9,8 @@ use std::sync::atomic::AtomicBool;
 
 use model::{ErrorCode, Mutex, Verdict};
 use node::{LedPartition, PartitionBatch};
-use partitions::log_error_code;
-use shard::{Partition, Turns};
+use partitions::{Turns, log_error_code};
+use shard::Partition;
 use share::{AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable};
 
 use crate::lost_offsets;

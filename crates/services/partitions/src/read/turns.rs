@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use futures::future::{FutureExt, select_all};
 use model::Mutex;
+use shard::{Subscription, Waiters};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
-
-use crate::waiters::{Subscription, Waiters};
 
 /// The maximum number of workers whose last turn is remembered. Beyond it, all of them count as new.
 const MAX_REMEMBERED: usize = 4096;
@@ -149,6 +148,9 @@ impl<P: AsRef<Turns> + Send + Sync> WaitedFor<P> {
             let ahead = all().map(|turns| turns.count_ahead_of(worker)).sum::<usize>().min(MAX_AHEAD);
             if ahead > 0 {
                 sleep(HEAD_START * ahead as u32).await;
+            }
+            while all().any(|turns| turns.line.0.lock().promised.is_some()) {
+                sleep(HEAD_START).await; // the worker of the promise may be at another broker
             }
         };
         select_all(all().map(|turns| turns.wait(worker).boxed()).chain([timer.boxed()])).await;
