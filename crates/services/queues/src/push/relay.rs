@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller::TopicImage;
-use futures::future::{BoxFuture, FutureExt, OptionFuture, join_all, ready};
+use futures::future::{FutureExt, OptionFuture, join_all};
 use model::{ErrorCode, PartitionId, TopicId, Verdict};
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::{mpsc::UnboundedReceiver, oneshot};
 use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
@@ -108,7 +108,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
     };
     let mut received = Vec::new();
     // The next consumer, and its wait for records. It outlasts other inputs, so that the consumer jumps no line.
-    let mut wait: Option<(ConsumerId, BoxFuture<()>)> = None;
+    let mut wait: Option<(ConsumerId, oneshot::Receiver<()>)> = None;
     loop {
         for input in received.drain(..) {
             match input {
@@ -132,7 +132,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                 events.into_iter().for_each(|event| relay.send(event));
             }
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
-            Some(()) = OptionFuture::from(wait.as_mut().map(|(_, wait)| wait)) => wait = None,
+            Some(_) = OptionFuture::from(wait.as_mut().map(|(_, wait)| wait)) => wait = None,
             () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() => {}
         }
     }
@@ -248,20 +248,23 @@ impl Relay {
         next.map(|member| &member.consumer)
     }
 
-    /// Serves each consumer at most once. Returns the next consumer, and a future that ends when it may get records.
-    async fn deliver_round(&mut self) -> Option<(ConsumerId, BoxFuture<'static, ()>)> {
+    /// Serves each consumer at most once. Returns the next consumer, and a channel that closes when it may get records.
+    async fn deliver_round(&mut self) -> Option<(ConsumerId, oneshot::Receiver<()>)> {
+        let mut has_delivered = true;
         for _ in 0..self.members.len() {
-            if !self.deliver().await {
-                let id = self.next_consumer()?.id;
-                let (service, group, source) = (self.service.clone(), self.group.clone(), self.source.clone());
-                let deadline = Instant::now() + MAX_WAIT;
-                let wait = async move {
-                    service.wait_for_source(&group, &source, |_| service.relay_member(id), deadline).await
-                };
-                return Some((id, wait.boxed()));
-            }
+            has_delivered = has_delivered && self.deliver().await;
         }
-        Some((self.next_consumer()?.id, ready(()).boxed()))
+        let (id, (mut waiting, ended)) = (self.next_consumer()?.id, oneshot::channel());
+        if !has_delivered {
+            let (service, group, source) = (self.service.clone(), self.group.clone(), self.source.clone());
+            // The wait needs its own task: it may hold a lock that this one needs for an input.
+            model::spawn(async move {
+                let name = |_| service.relay_member(id);
+                let wait = service.wait_for_source(&group, &source, name, Instant::now() + MAX_WAIT);
+                tokio::select! { biased; () = waiting.closed() => {}, () = wait => {} }
+            });
+        }
+        Some((id, ended))
     }
 
     /// Sends records to the next consumer. Returns false if there were none, or if no consumer can take any.
