@@ -7,7 +7,8 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use model::Mutex;
-use rustix::process::{Pid, Signal};
+use rustix::io::{Errno, retry_on_intr};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::ProcessError;
 
@@ -164,7 +165,7 @@ impl Child {
         self.reap().map(drop)
     }
 
-    /// Sends a signal. It is no error if the process has already ended.
+    /// Sends a signal, and waits until a stop has taken effect. It is no error if the process has already ended.
     ///
     /// # Errors
     /// [`ProcessError::Control`].
@@ -173,8 +174,17 @@ impl Child {
         if !self.is_running() {
             return Ok(());
         }
-        match rustix::process::kill_process(Pid::from_child(&self.inner), signal) {
-            Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
+        let pid = Pid::from_child(&self.inner);
+        let sent = kill_process(pid, signal).and_then(|()| match signal {
+            // Its threads go on until one of them has got the signal.
+            Signal::STOP => {
+                let events = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+                retry_on_intr(|| waitid(WaitId::Pid(pid), events)).map(drop)
+            }
+            _ => Ok(()),
+        });
+        match sent {
+            Ok(()) | Err(Errno::SRCH) => Ok(()),
             Err(error) => Err(self.control(error.into())),
         }
     }
