@@ -43,6 +43,7 @@ fn repair_finds_a_corrupt_manifest_of_the_controller() {
         flip(&manifest, at);
         let found = repair(&broker, &[]);
         assert!(!found.status.success() && found.stderr.contains("the controller's replica"), "{at}: {found:?}");
+        assert_eq!(found.stderr.matches("restore").count(), 1, "{at}: {found:?}");
         flip(&manifest, at);
     }
 }

@@ -75,7 +75,7 @@ mod state_machine;
 mod status;
 pub mod transport;
 
-pub use self::core::{check_history, force_voters, stored_members};
+pub use self::core::{force_voters, gap_in_history, stored_members};
 pub use config::{Config, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, Timings, skip_terms, vote_after};
 pub use error::{ChangeError, ProposeError, RaftError};
 pub use group::{Group, Proposal};

@@ -72,18 +72,10 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
     let log = journal.group(group);
     let mut machine = restore(options)?;
     let beyond = |reason: &str| ShardError::BeyondRepair { group, reason: reason.to_owned() };
-    let applied = machine.applied().map(|applied| applied.id.index);
-    if let Some(purged) = log.state().purged.filter(|purged| Some(purged.index) > applied) {
-        return Err(beyond(&format!(
-            "the journal begins after entry {}, which its manifest does not hold",
-            purged.index
-        )));
+    if let Some(gap) = raft::gap_in_history(&log, machine.applied().map(|applied| applied.id.index)) {
+        return Err(beyond(&gap));
     }
-    let Some(corruption) = log.corruption() else {
-        // A leader is elected before anything is applied, and votes are always synced.
-        let is_unknown = applied.is_some() && log.state().vote.is_none();
-        return if is_unknown { Err(beyond("the journal is older than its manifest")) } else { Ok(None) };
-    };
+    let Some(corruption) = log.corruption() else { return Ok(None) };
     let bad = log.corrupt_entries().ok_or_else(|| beyond(&corruption.to_string()))?;
     let checkpointed = machine.applied().map(|applied| applied.id);
     let first = EntryId::index_after(checkpointed);

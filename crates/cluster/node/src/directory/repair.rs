@@ -8,8 +8,9 @@ use std::path::Path;
 use config::BrokerConfig;
 use journal::Journal;
 use log::FileCache;
+use manifest::ManifestError;
 use model::{BrokerId, RaftGroupId};
-use raft::{MemberId, RaftError};
+use raft::MemberId;
 use shard::{Loss, LostRecords};
 
 use crate::directory::meta::{self, Meta};
@@ -129,7 +130,7 @@ fn find(
     let groups = dir.join("groups");
     let failed = |reason| StartError::DataDirectory { path: groups.clone(), reason };
     let mut findings = Vec::new();
-    if let Err(reason) = check_controller(env, dir, journal) {
+    if let Some(reason) = check_controller(env, dir, journal).map_err(failed)? {
         findings.push(Finding::BeyondRepair(format!(
             "the controller's replica in {} can't be repaired: {reason}; restore the data directory from a backup, or in a \
              cluster start the broker, which copies the replica from the others",
@@ -158,14 +159,20 @@ fn find(
     Ok(findings)
 }
 
-/// Checks the controller's manifest and log, as a start does.
-fn check_controller(env: &Env, dir: &Path, journal: &Journal) -> io::Result<()> {
-    let group = RaftGroupId::CONTROLLER;
-    let applied = checkpointed(&*env.disk, dir, group)?.map(|applied| applied.id.index);
-    raft::check_history(group, &journal.group(group), applied).map_err(|error| match error {
-        RaftError::Lost { what, .. } => io::Error::other(what.to_string()), // without the advice to run this command
-        other => io::Error::other(other),
-    })
+/// Returns the reason why the controller's manifest and log are of no use. Fails if they can't be examined.
+fn check_controller(env: &Env, dir: &Path, journal: &Journal) -> io::Result<Option<String>> {
+    let log = journal.group(RaftGroupId::CONTROLLER);
+    match checkpointed(&*env.disk, dir, RaftGroupId::CONTROLLER).map_err(io::Error::downcast) {
+        Ok(applied) => {
+            let gap = || raft::gap_in_history(&log, applied.map(|applied| applied.id.index));
+            Ok(log.corruption().map(|corruption| corruption.to_string()).or_else(gap))
+        }
+        Err(Ok(ManifestError::Corrupt { position, what, .. })) => {
+            Ok(Some(format!("its manifest is corrupt at byte {position}: {what}")))
+        }
+        Err(Ok(other)) => Err(io::Error::other(other)),
+        Err(Err(undecodable)) => Ok(Some(undecodable.to_string())),
+    }
 }
 
 /// Marks a conflicting replica, so that the next start replaces it. With the controller's replica, those of all replicated

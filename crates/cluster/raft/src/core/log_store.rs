@@ -282,3 +282,20 @@ pub(super) fn unreadable(what: &str) -> io::Error {
     let message = format!("the journal holds a {what} that this version can't read; use the version that wrote it");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
+
+#[cfg(test)]
+mod tests {
+    use model::{Inline, RaftGroupId};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_read_of_entries_that_a_new_leader_has_removed_is_no_failure() {
+        let (disk, group) = (Arc::new(disk::SimDisk::new(1)), RaftGroupId(1));
+        let opened = journal::Journal::open(disk, "j".as_ref(), [1; 16], journal::Options::default(), Arc::new(Inline));
+        let log = opened.unwrap().0.group(group);
+        let shared = SharedMember::new(&crate::Config::single(group, crate::MemberId::default()), log.clone());
+        let mut store = LogStore::new(log, Arc::new(Inline), Arc::new(shared));
+        assert!(store.limited_get_log_entries(5, 6).await.unwrap().is_empty());
+    }
+}

@@ -62,7 +62,7 @@ pub(crate) use leadership_transfer::{followers, is_in_lease, majority, members, 
 pub(crate) use shared::SharedMember;
 pub use stopped::{force_voters, stored_members};
 pub(crate) use types::{OutcomeSender, Proposed, Response};
-pub use worker::check_history;
+pub use worker::gap_in_history;
 pub(crate) use worker::{Running, start};
 
 /// openraft's handle.

@@ -150,7 +150,10 @@ async fn open(config: &Config, machine: Machine) -> Result<(Raft, bool), RaftErr
     let mut store = machine.log.clone();
     let group = config.group;
     let failed = |error: &dyn std::fmt::Display| RaftError::Storage { group, reason: error.to_string().into() };
-    check_history(group, store.log(), machine.checkpointed_id().map(|id| id.index))?;
+    let gap = || gap_in_history(store.log(), machine.checkpointed_id().map(|id| id.index));
+    if let Some(what) = store.log().corruption().map(|corruption| corruption.to_string()).or_else(gap) {
+        return Err(RaftError::Lost { group, what: what.into() });
+    }
     settle(&mut store).await.map_err(|error| failed(&error))?;
     machine.replay().await.map_err(|error| failed(&error))?;
 
@@ -177,27 +180,17 @@ async fn take_part(raft: &Raft, config: &Config, is_new: bool) -> Result<(), Str
     Ok(())
 }
 
-/// Checks that a group's log in the journal belongs with its manifest, which ends with the entry at index `applied`.
-///
-/// # Errors
-/// [`RaftError::Lost`]. A member does not start with such a log.
-pub fn check_history(group: RaftGroupId, log: &journal::GroupLog, applied: Option<u64>) -> Result<(), RaftError> {
-    let lost = |what: String| Err(RaftError::Lost { group, what: what.into() });
-    if let Some(corruption) = log.corruption() {
-        return lost(corruption.to_string());
-    }
+/// Returns the reason why a group's log in the journal does not belong with its manifest, which ends with the entry at index
+/// `applied`. A member does not start with such a log.
+pub fn gap_in_history(log: &journal::GroupLog, applied: Option<u64>) -> Option<String> {
     let state = log.state();
     if let Some(purged) = state.purged.map(|id| id.index).filter(|purged| applied < Some(*purged)) {
         let applied = applied.map_or("nothing".to_owned(), |index| format!("entry {index}"));
-        return lost(format!("the journal begins after entry {purged}, but the manifest ends with {applied}"));
+        return Some(format!("the journal begins after entry {purged}, but the manifest ends with {applied}"));
     }
-    match applied {
-        // Before anything was applied, a leader was elected, and votes are always synced.
-        Some(index) if state.vote.is_none() => {
-            lost(format!("the manifest ends with entry {index}, but the journal knows nothing of the group"))
-        }
-        _ => Ok(()),
-    }
+    // Before anything was applied, a leader was elected, and votes are always synced. A corrupt log may have lost its vote.
+    let index = applied.filter(|_| state.vote.is_none() && log.corruption().is_none())?;
+    Some(format!("the manifest ends with entry {index}, but the journal knows nothing of the group"))
 }
 
 /// Waits until the journal has written what an earlier run of this group in the same process has queued. openraft
