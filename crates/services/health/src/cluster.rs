@@ -116,10 +116,9 @@ impl Health {
     fn too_few_in_sync(&self) -> Option<Problem> {
         let image = self.image();
         let mut topics = BTreeSet::new();
-        for (id, here) in self.shards.load().iter() {
-            let Some((shard, lead)) = image.shard(*id).zip(self.lead_of(*id)) else { continue };
-            let in_sync = shard.members.iter().filter(|member| self.is_in_sync(&image, &lead, **member)).count();
-            if lead.leader == self.id() && !lead.in_sync.is_empty() && in_sync < shard.members.len() {
+        for (id, here) in self.shards.load().iter().filter(|(_, here)| here.leading_term(self.id()).is_some()) {
+            let replicas = image.shard(*id).map_or(0, |shard| shard.members.len());
+            if let Some(in_sync) = self.count_in_sync(&image, *id).filter(|in_sync| *in_sync < replicas) {
                 let stored = here.shard.view().all().into_iter().filter_map(|it| image.topic_by_id(it.id.topic));
                 let demanding =
                     stored.filter(|it| self.topics.settings(it).config.min_insync_replicas as usize > in_sync);

@@ -192,6 +192,12 @@ impl Node {
         id == lead.leader || (lead.in_sync.contains(&id) && self.is_live(image, id) && stores())
     }
 
+    /// Returns the number of a shard's replicas that are in sync, or `None` while its leader does not know that.
+    pub fn count_in_sync(&self, image: &ClusterImage, shard: RaftGroupId) -> Option<usize> {
+        let lead = self.lead_of(shard).filter(|lead| !lead.in_sync.is_empty())?;
+        Some(image.shard(shard)?.members.iter().filter(|id| self.is_in_sync(image, &lead, **id)).count())
+    }
+
     /// Returns true if clients may be sent to a broker: it is registered, not fenced, and has not said good-bye. The
     /// controller fences a stopped broker only a moment after its process has ended, and only if it has a majority.
     pub fn is_live(&self, image: &ClusterImage, id: BrokerId) -> bool {

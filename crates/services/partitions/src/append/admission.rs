@@ -220,14 +220,11 @@ pub(crate) fn required_replicas(
         return Ok(None);
     }
     // If the in-sync replicas are not known yet, the acknowledgement still waits for enough replicas.
-    if let Some(lead) = service.lead_of(replica.place.shard).filter(|lead| !lead.in_sync.is_empty()) {
-        let in_sync = replicas.iter().filter(|id| service.is_in_sync(image, &lead, **id)).count();
-        if in_sync < required {
-            let reason = format!(
-                "min.insync.replicas needs {required} replicas in sync, but there are {in_sync}: see `tidelog cluster status`"
-            );
-            return Err(Rejected::because(ErrorCode::NotEnoughReplicas, reason));
-        }
+    if let Some(in_sync) = service.count_in_sync(image, replica.place.shard).filter(|in_sync| *in_sync < required) {
+        let reason = format!(
+            "min.insync.replicas needs {required} replicas in sync, but there are {in_sync}: see `tidelog cluster status`"
+        );
+        return Err(Rejected::because(ErrorCode::NotEnoughReplicas, reason));
     }
     Ok((required > replica.shard.group().majority()).then_some(required))
 }
