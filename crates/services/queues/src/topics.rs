@@ -1,7 +1,7 @@
 //! Finds the topics of queues, and the queues that use a topic.
 
 use amqp_routing::{Name, Storage};
-use config::DEAD_LETTERS_SETTING;
+use config::{DEAD_LETTERS_SETTING, own_topic_name};
 use controller::{ClusterImage, Resource, TopicImage};
 use node::is_queue;
 
@@ -46,6 +46,11 @@ pub(crate) fn owner_of<'a>(image: &ClusterImage, topic: &'a TopicImage) -> Optio
         None => has_settings(image, name),
     };
     is_owner.then_some(name)
+}
+
+/// Returns true if a name belongs to a queue with its own topic, also to one that waits to be resumed.
+pub(crate) fn has_own_topic(image: &ClusterImage, name: &str) -> bool {
+    image.topic(&own_topic_name(name)).and_then(|topic| owner_of(image, topic)) == Some(name)
 }
 
 /// Returns true if a group has settings, as that of a queue does until the queue is deleted.

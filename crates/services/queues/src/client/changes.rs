@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
 use backup_sync::{BackupSync, Confirmed};
-use config::own_topic_name;
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use node::is_queue;
@@ -15,7 +14,7 @@ use security::{Operation, ResourceType};
 
 use super::QueueClient;
 use super::error::ClientError;
-use crate::topics::owner_of;
+use crate::topics::has_own_topic;
 
 /// The number of attempts while other clients create and delete the same topic.
 const MAX_ATTEMPTS: usize = 5;
@@ -117,8 +116,7 @@ impl QueueClient {
                 return self.confirm_applied(&declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
-            let own_topic = image.topic(&own_topic_name(name.as_str()));
-            if own_topic.and_then(|topic| owner_of(&image, topic)) == Some(name.as_str()) {
+            if has_own_topic(&image, name.as_str()) {
                 let reason = "a queue for Kafka clients has this name; repeat its `tidelog queue create`, or delete it";
                 return Err(ClientError::NoTopic(queue.name, reason.to_owned()));
             }

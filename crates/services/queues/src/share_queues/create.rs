@@ -17,7 +17,7 @@ use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
 use crate::push::routes::has_route_to;
 use crate::service::Queues;
-use crate::topics::{has_settings, owner_of};
+use crate::topics::{has_own_topic, has_settings};
 
 /// The checked topics of a new queue.
 struct Plan {
@@ -125,7 +125,7 @@ impl Queues {
             require_on_topic(client, Operation::Write, source)?;
         }
         let (image, own_name) = (self.image(), own_topic_name(name));
-        if *source != own_name && image.topic(&own_name).is_some_and(|own| owner_of(&image, own).is_some()) {
+        if *source != own_name && has_own_topic(&image, name) {
             let reason = format!(
                 "an earlier queue {name} has left {own_name}: omit --topic to continue it, or run `tidelog queue delete {name}`"
             );

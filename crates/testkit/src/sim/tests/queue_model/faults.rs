@@ -129,17 +129,30 @@ impl Player<'_> {
     }
 
     async fn take_over(&mut self, attempt: Attempt, node: &Arc<Node>) -> Result<(), Broken> {
+        let (Attempt::Send(via) | Attempt::Take(via) | Attempt::Purge(via)) = attempt;
+        let answer =
+            self.ask_fenced(node, || self.at(0).connected_by(via), async |old| try_denied(&old, attempt).await);
+        let answer = answer.await?;
+        expect(answer.is_err(), Rule::DeniedIsDenied, || format!("the old broker answers {answer:?}"))
+    }
+
+    /// Connects to a broker, lets a standby take over, and then asks the old broker.
+    pub(super) async fn ask_fenced<C, T>(
+        &self,
+        node: &Arc<Node>,
+        connect: impl FnOnce() -> C,
+        ask: impl AsyncFnOnce(C) -> T,
+    ) -> Result<T, Broken> {
         until("backed up", async || node.has_backup()).await;
         sleep(Duration::from_secs(3)).await; // for the backup of the last pops
-        let (Attempt::Send(via) | Attempt::Take(via) | Attempt::Purge(via)) = attempt;
-        let old = self.at(0).connected_by(via);
+        let old = connect();
         let previous = node.replace_machine();
         self.start_brokers(std::slice::from_ref(node)).await?;
         previous.process.resume();
         sleep(Duration::from_secs(3)).await;
-        let answer = try_denied(&old, attempt).await;
+        let answer = ask(old).await;
         node.end_previous(previous);
-        expect(answer.is_err(), Rule::DeniedIsDenied, || format!("the old broker answers {answer:?}"))
+        Ok(answer)
     }
 }
 

@@ -8,7 +8,8 @@ use serde_json::json;
 use tokio::time::sleep;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use wire::messages::{FetchRequest, GroupId, OffsetCommitRequest, TopicName};
+use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use wire::messages::{FetchRequest, GroupId, OffsetCommitRequest, ProduceRequest, TopicName};
 
 use super::plan::{Feature, Origin, Via};
 use super::scenarios::{with_queue, with_queue_of};
@@ -75,4 +76,26 @@ fn a_running_worker_does_not_take_the_name_of_a_queue_that_can_be_resumed() {
         at.create().await.unwrap();
         assert_eq!(at.count(Via::Cli).await.unwrap(), 1);
     });
+}
+
+#[test]
+fn a_fenced_broker_rejects_a_write_to_a_list_like_any_other() {
+    let mut errors = Vec::new();
+    for origin in [Origin::List, Origin::Sqs] {
+        with_queue_of(origin, 1, &[Feature::Bucket], async |player| {
+            let (at, fleet) = (player.at(0), &player.context.fleet);
+            at.send(Via::Redis, 1).await.unwrap();
+            let mut batch = record::BatchBuilder::new();
+            batch.push(0, None, Some(b"2"), &[]);
+            let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
+            let topic = TopicProduceData::default().with_name(TopicName(at.topic().into()));
+            let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000);
+            let request = request.with_topic_data(vec![topic.with_partition_data(vec![partition])]);
+            let connect = || Connection::open(&player.context, &fleet.addresses()[0], "producer").unwrap();
+            let response = player.ask_fenced(&fleet.nodes()[0], connect, async |mut old| old.call(9, &request).await);
+            let answer = response.await.unwrap().unwrap().responses.remove(0).partition_responses.remove(0);
+            errors.push(ErrorCode::from_code(answer.error_code));
+        });
+    }
+    assert!(errors[0] == errors[1] && errors[0] != ErrorCode::None, "{errors:?}");
 }
