@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::Wake;
 use std::time::Duration;
 
-use futures::future::{FutureExt, select_all};
+use futures::future::{FutureExt, pending, select_all};
 use model::Mutex;
 use shard::{Subscription, Waiters};
 use tokio::sync::watch;
@@ -17,9 +17,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 /// The maximum number of workers whose last turn is remembered. Beyond it, all of them count as new.
 const MAX_REMEMBERED: usize = 4096;
 
-/// The time for which a worker lets each one ahead of it take a record that has become due, and the most that it counts.
-const HEAD_START: Duration = Duration::from_millis(2);
-const MAX_AHEAD: usize = 10;
+/// The time for which a record waits for the worker whose turn it is. Afterwards all may take it, since that one may be gone.
+const TURN: Duration = Duration::from_millis(50);
 
 /// A worker, by the hash of its name. Workers with the same name share a place, and wake together. Those without a name
 /// come after all others.
@@ -57,8 +56,10 @@ struct State {
     idle: BTreeMap<(u64, WorkerKey), watch::Sender<()>>,
     /// True if the last change found no worker waiting.
     has_unseen_change: bool,
-    /// The worker that was told of a record, and is on its way. Nobody wakes meanwhile, since a nearer worker would win.
-    promised: Option<WorkerKey>,
+    /// The number of promises so far.
+    promises: u64,
+    /// True while the worker of the last promise is on its way. Nobody wakes meanwhile, since a nearer worker would win.
+    is_promised: bool,
 }
 
 impl State {
@@ -81,9 +82,10 @@ impl Turns {
         Turns { _subscription: Subscription::new([partition], &line.clone().into()), line }
     }
 
-    /// Waits until the partition changes and it is this worker's turn. Returns at once if a change has woken nobody.
-    async fn wait(&self, worker: WorkerKey) {
-        let (_place, mut signal) = {
+    /// Waits until it is this worker's turn: after a change of the partition, or after `due`, when a record becomes available.
+    /// Returns at once if a change has woken nobody.
+    async fn wait(&self, worker: WorkerKey, due: Option<Instant>) {
+        let (place, mut signal) = {
             let mut state = self.line.0.lock();
             if std::mem::take(&mut state.has_unseen_change) {
                 return;
@@ -91,12 +93,14 @@ impl Turns {
             let key = state.place_of(worker);
             (Place { line: &self.line, key }, state.idle.entry(key).or_default().subscribe())
         };
-        signal.changed().await.ok(); // `signal` is dropped before `_place`
-    }
-
-    fn count_ahead_of(&self, worker: WorkerKey) -> usize {
-        let state = self.line.0.lock();
-        state.idle.range(..state.place_of(worker)).take(MAX_AHEAD).count()
+        let timer = async {
+            let Some(due) = due else { return pending().await };
+            sleep_until(due).await;
+            if !place.is_next() {
+                sleep(TURN).await;
+            }
+        };
+        tokio::select! { biased; _ = signal.changed() => {}, () = timer => {} } // `signal` is dropped before `place`
     }
 
     /// Moves a worker to the end of the line, since it has got records.
@@ -115,45 +119,36 @@ impl Turns {
         self.line.wake_by_ref();
     }
 
-    /// Gives the turn to a worker that will take its records with another request, unless another worker has it. It lasts until
-    /// any worker looks for records, or until [`Turns::end_promise`].
-    pub fn promise(&self, worker: WorkerKey) -> bool {
+    /// Gives the turn to a worker that will take its records with another request. Returns false if another worker has it. The
+    /// promise lasts until any worker looks for records. If none does in time, all workers wake.
+    pub fn promise(&self) -> bool {
         let mut state = self.line.0.lock();
-        let is_free = state.promised.is_none();
-        state.promised.get_or_insert(worker);
-        is_free
-    }
-
-    /// Notes that a worker is about to look for records. Returns the worker of the promise, which it probably is.
-    pub fn note_look(&self) -> Option<WorkerKey> {
-        self.line.0.lock().promised.take()
-    }
-
-    /// Gives up waiting for the worker of a promise. Wakes all workers if it has not come, or if records are left.
-    pub fn end_promise(&self, has_records: bool) {
-        let mut state = self.line.0.lock();
-        if state.promised.take().is_some() || has_records {
-            state.has_unseen_change = state.idle.is_empty();
-            state.idle.clear();
+        if std::mem::replace(&mut state.is_promised, true) {
+            return false;
         }
+        state.promises += 1;
+        let (line, promise) = (self.line.clone(), state.promises);
+        model::spawn(async move {
+            sleep(TURN).await;
+            let mut state = line.0.lock();
+            if state.promises == promise && std::mem::take(&mut state.is_promised) {
+                state.has_unseen_change = std::mem::take(&mut state.idle).is_empty();
+            }
+        });
+        true
+    }
+
+    /// Ends a promise, since a worker is about to look for records.
+    pub fn note_look(&self) {
+        self.line.0.lock().is_promised = false;
     }
 }
 
 impl<P: AsRef<Turns> + Send + Sync> WaitedFor<P> {
-    /// Returns when it is this worker's turn: after a change of a partition, or after `due`, when a record becomes available.
-    pub async fn changed(&self, worker: WorkerKey, due: Instant) {
-        let all = || self.0.iter().map(|partition| (**partition).as_ref());
-        let timer = async {
-            sleep_until(due).await;
-            let ahead = all().map(|turns| turns.count_ahead_of(worker)).sum::<usize>().min(MAX_AHEAD);
-            if ahead > 0 {
-                sleep(HEAD_START * ahead as u32).await;
-            }
-            while all().any(|turns| turns.line.0.lock().promised.is_some()) {
-                sleep(HEAD_START).await; // the worker of the promise may be at another broker
-            }
-        };
-        select_all(all().map(|turns| turns.wait(worker).boxed()).chain([timer.boxed()])).await;
+    /// Returns when it is this worker's turn in a partition. `due` returns the time at which a record becomes available there.
+    pub async fn changed(&self, worker: WorkerKey, due: impl Fn(&P) -> Option<Instant>) {
+        let waits = self.0.iter().map(|partition| (**partition).as_ref().wait(worker, due(partition)).boxed());
+        select_all(waits.chain([pending().boxed()])).await;
     }
 
     /// Ends the wait after the request has checked `partitions` for records.
@@ -172,9 +167,16 @@ impl<P: AsRef<Turns>> Drop for WaitedFor<P> {
 impl Wake for Line {
     fn wake(self: Arc<Self>) {
         let mut state = self.0.lock();
-        if state.promised.is_none() {
+        if !state.is_promised {
             state.has_unseen_change = state.idle.pop_first().is_none();
         }
+    }
+}
+
+impl Place<'_> {
+    fn is_next(&self) -> bool {
+        let state = self.line.0.lock();
+        !state.is_promised && state.idle.range(..self.key).next().is_none()
     }
 }
 
@@ -197,7 +199,7 @@ mod tests {
     #[test]
     fn a_worker_stays_in_line_until_its_last_request_ends() {
         let turns = Turns::on(Arc::new(Box::<Waiters>::default()));
-        let mut requests = [(); 2].map(|()| Box::pin(turns.wait(WorkerKey::of("a"))));
+        let mut requests = [(); 2].map(|()| Box::pin(turns.wait(WorkerKey::of("a"), None)));
         for request in &mut requests {
             assert!(request.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
         }
@@ -206,5 +208,17 @@ mod tests {
             turns.line.0.lock().idle.len()
         });
         assert_eq!(idle, [1, 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_promise_has_its_whole_time() {
+        let turns = Turns::on(Arc::new(Box::<Waiters>::default()));
+        assert!(turns.promise());
+        sleep(TURN / 2).await;
+        turns.note_look();
+        assert_eq!([turns.promise(), turns.promise()], [true, false]);
+        let promised = Instant::now();
+        turns.wait(WorkerKey::of("a"), None).await;
+        assert_eq!(promised.elapsed(), TURN);
     }
 }

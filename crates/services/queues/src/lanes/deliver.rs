@@ -76,10 +76,8 @@ impl Lane {
         let messages = match max_count {
             0 => Vec::new(),
             _ => {
-                let lane = self.partition.id.index;
-                service
-                    .take_records(&self.queue, &self.member, &self.source, Taker::Lane(lane), max_count, &limit.worker)
-                    .await?
+                let taker = Taker::Lane(self.partition.id.index, limit.holder.connection);
+                service.take_records(&self.queue, &self.member, &self.source, taker, max_count, &limit.worker).await?
             }
         };
         if messages.is_empty() {

@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::lanes::lane::Lane;
 use crate::lanes::prefetch::PrefetchLimit;
+use crate::lanes::source::Taker;
 use crate::service::Queues;
 
 /// The maximum time that a fetch waits at the prefetch limit if the client commits on the same connection, as Sarama
@@ -174,10 +175,9 @@ impl Queues {
                 changes.extend(commits)
             } else {
                 // All lanes of a queue wait for the same records.
-                // A worker has a connection to each broker, and may be busy on another. So only the local one takes turns.
-                let name = format!("connection-{}", limit.holder.connection);
-                let worker = move |leader| if leader == self.id() { name.clone() } else { String::new() };
-                changes.push(self.wait_for_source(&limit.lane.queue, &limit.lane.source, worker, deadline).boxed())
+                let PrefetchLimit { lane, holder, .. } = limit;
+                let taker = Taker::Lane(lane.partition.id.index, holder.connection);
+                changes.push(self.wait_for_source(&lane.queue, &lane.source, taker, deadline).boxed())
             }
         }
         select_all(changes).await;

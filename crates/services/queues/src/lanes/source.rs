@@ -11,6 +11,7 @@ use model::{BrokerId, ErrorCode, PartitionId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds};
 use partitions::WorkerKey;
 use peer::BoxFuture;
+use push_queue::ConsumerId;
 use serde::{Deserialize, Serialize};
 use share::{AcknowledgedBatch, Acknowledgement};
 use tokio::time::Instant;
@@ -43,6 +44,9 @@ pub(crate) enum Order {
         /// True for the relay, which needs durable delivery counts. Earlier versions do not send it.
         #[serde(default)]
         saves_counts: bool,
+        /// The worker's name in [`Order::Wait`]. Earlier versions do not send it.
+        #[serde(default)]
+        turn: String,
     },
     Settle {
         queue: String,
@@ -82,11 +86,12 @@ pub(crate) enum Order {
 }
 
 /// The receiver of taken records.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(crate) enum Taker {
-    Lane(i32),
+    /// The lane with this index, for the worker on this connection.
+    Lane(i32, u64),
     /// The relay, whose clients are told if a record may have been delivered before, even by an earlier leader.
-    Relay,
+    Relay(ConsumerId),
 }
 
 impl PeerRequest for Order {
@@ -105,6 +110,16 @@ impl Queues {
     fn leaders_of(&self, topic: &str) -> BTreeMap<BrokerId, Vec<PartitionId>> {
         let image = self.image();
         self.by_leader(image.topic(topic).into_iter().flat_map(|topic| topic.ids()), |id| *id).led
+    }
+
+    /// Returns the name under which a worker takes turns at a leader of the source. A Kafka worker has a connection to each
+    /// broker, and may be busy on another. So only the one to that leader has a name.
+    fn name_at(&self, leader: BrokerId, taker: Taker) -> String {
+        match taker {
+            Taker::Lane(_, connection) if leader == self.id() => format!("connection-{connection}"),
+            Taker::Lane(..) => String::new(),
+            Taker::Relay(consumer) => self.relay_member(consumer),
+        }
     }
 
     /// Returns the source partitions of a queue that starts at the earliest offset. For such a queue it does not matter
@@ -131,7 +146,7 @@ impl Queues {
         worker: &Worker,
     ) -> Result<Vec<Message>, ErrorCode> {
         let mut leaders: Vec<(BrokerId, Vec<PartitionId>)> = self.leaders_of(source).into_iter().collect();
-        let lane = if let Taker::Lane(lane) = taker { lane } else { 0 };
+        let lane = if let Taker::Lane(lane, _) = taker { lane } else { 0 };
         let turn = usize::try_from(lane).unwrap_or(0).wrapping_add(self.lanes.next_turn());
         let count = leaders.len().max(1);
         leaders.rotate_left(turn % count);
@@ -140,16 +155,14 @@ impl Queues {
         for (leader, mut partitions) in leaders {
             let first = turn % partitions.len();
             partitions.rotate_left(first);
-            let queue = queue.to_string();
-            let member = member.to_string();
-            let saves_counts = taker == Taker::Relay;
             let order = Order::Take {
-                queue,
-                member,
+                queue: queue.to_string(),
+                member: member.to_string(),
                 partitions,
                 most: most - taken.len(),
                 worker: worker.clone(),
-                saves_counts,
+                saves_counts: matches!(taker, Taker::Relay(_)),
+                turn: self.name_at(leader, taker),
             };
             match self.send_order(leader, order).await {
                 Ok(messages) => taken.extend(messages),
@@ -198,18 +211,12 @@ impl Queues {
     }
 
     /// Waits until the source topic may have an available record for a queue, and it is this worker's turn.
-    /// `worker` returns its name at a leader.
-    pub(crate) async fn wait_for_source(
-        self: &Arc<Self>,
-        queue: &str,
-        source: &str,
-        worker: impl Fn(BrokerId) -> String,
-        deadline: Instant,
-    ) {
+    pub(crate) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, taker: Taker, deadline: Instant) {
         let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
         let at_most_ms = u64::try_from(at_most.as_millis()).unwrap_or(0);
         let waits = self.leaders_of(source).into_iter().map(|(leader, partitions)| {
-            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms, worker: worker(leader) };
+            let order =
+                Order::Wait { queue: queue.to_owned(), partitions, at_most_ms, worker: self.name_at(leader, taker) };
             Box::pin(async move {
                 if self.send_order(leader, order).await.is_err() {
                     tokio::time::sleep(RETRY_BACKOFF).await;
@@ -231,9 +238,10 @@ impl Queues {
     /// Executes an order for partitions that this broker leads.
     async fn execute(self: &Arc<Self>, order: Order) -> Result<Vec<Message>, ErrorCode> {
         match order {
-            Order::Take { queue, member, partitions, most, worker, saves_counts } => {
+            Order::Take { queue, member, partitions, most, worker, saves_counts, turn } => {
                 let member = Member { group: queue.into(), id: member.into() };
-                let messages = self.take_local(&member, partitions, most, worker, saves_counts).await?;
+                let messages =
+                    self.take_local(&member, partitions, most, worker, WorkerKey::of(&turn), saves_counts).await?;
                 if saves_counts { self.save_counts(&member, messages).await } else { Ok(messages) }
             }
             Order::Settle { queue, member, records, verdict, generation, log_epochs } => {

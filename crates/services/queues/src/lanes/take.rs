@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures::future::try_join_all;
 use model::{ErrorCode, PartitionId, Verdict};
+use partitions::WorkerKey;
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -78,6 +79,7 @@ impl Queues {
         partitions: Vec<PartitionId>,
         max_records: usize,
         worker: Worker,
+        turn: WorkerKey,
         reports_loading: bool,
     ) -> Result<Vec<Message>, ErrorCode> {
         let settings = self.shares.settings_of(self, &member.group);
@@ -96,7 +98,7 @@ impl Queues {
         loop {
             let mut messages = Vec::new();
             let mut may_have_more = false;
-            for (partition, taken) in self.share_fetch(member, &settings, &fetch).await {
+            for (partition, taken) in self.share_fetch(member, &settings, &fetch, turn).await {
                 let taken = match taken {
                     Ok(taken) => taken,
                     Err(reason) => {

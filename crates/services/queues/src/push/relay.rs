@@ -259,8 +259,7 @@ impl Relay {
             let (service, group, source) = (self.service.clone(), self.group.clone(), self.source.clone());
             // The wait needs its own task: it may hold a lock that this one needs for an input.
             model::spawn(async move {
-                let name = |_| service.relay_member(id);
-                let wait = service.wait_for_source(&group, &source, name, Instant::now() + MAX_WAIT);
+                let wait = service.wait_for_source(&group, &source, Taker::Relay(id), Instant::now() + MAX_WAIT);
                 tokio::select! { biased; () = waiting.closed() => {}, () = wait => {} }
             });
         }
@@ -298,7 +297,8 @@ impl Relay {
         if self.verdicts.values().map(|it| it.records.len()).sum::<usize>() >= MAX_UNSTORED_VERDICTS {
             return back_off().await;
         }
-        let take = || self.service.take_records(&self.group, &name, &self.source, Taker::Relay, max_count, worker);
+        let take =
+            || self.service.take_records(&self.group, &name, &self.source, Taker::Relay(member), max_count, worker);
         let deadline = Instant::now() + max_load_time;
         let mut taken = take().await;
         while matches!(taken, Err(ErrorCode::OffsetNotAvailable)) && Instant::now() < deadline {

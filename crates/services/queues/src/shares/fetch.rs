@@ -1,14 +1,13 @@
 //! Delivers records to a member of a share group. If none are available, waits for records until the deadline.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::future::{join_all, pending, try_join_all};
 use model::{ErrorCode, PartitionId};
 use node::Stop;
 use partitions::{WaitedFor, WorkerKey};
 use share::Acquirer;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use crate::service::Queues;
 use crate::shares::acquire::Taken;
@@ -16,9 +15,6 @@ use crate::shares::partition::SharePartition;
 use crate::shares::sessions::Member;
 use crate::shares::settings::ShareSettings;
 use crate::shares::workers::Worker;
-
-/// The time for a worker that was told of a record to take it. Afterwards all others may, since it may be busy or gone.
-const TURN: Duration = Duration::from_millis(50);
 
 /// A member's request for records.
 pub struct ShareFetch {
@@ -59,9 +55,9 @@ impl Queues {
         member: &Member,
         settings: &ShareSettings,
         fetch: &ShareFetch,
+        worker: WorkerKey,
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut waited = WaitedFor(Vec::new());
-        let worker = WorkerKey::of(&member.id);
         let is_gone = || fetch.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
         loop {
             if is_gone() {
@@ -77,7 +73,8 @@ impl Queues {
             let opened: Opened = opened.await;
             let partitions: Vec<Arc<SharePartition>> =
                 opened.iter().filter_map(|(_, opened)| opened.clone().ok()).collect();
-            let taken = self.acquire_from_all(member, settings, fetch, opened).await;
+            partitions.iter().for_each(|partition| partition.turns.note_look());
+            let taken = self.acquire_from_all(member, settings, fetch, worker, opened).await;
             waited.end_after_looking_at(&partitions);
             let has_error = taken.iter().any(|(_, taken)| taken.is_err());
             let has_some = taken.iter().flat_map(|(_, taken)| taken).any(|taken| !taken.acquired.is_empty());
@@ -92,12 +89,11 @@ impl Queues {
                 others.for_each(|partition| partition.turns.pass_on());
                 return taken;
             }
-            let due = self.shares.next_expiry(&partitions, fetch.deadline);
             waited = WaitedFor(partitions);
             tokio::select! {
                 biased;
                 () = fetch.disconnects() => {}
-                _ = timeout_at(fetch.deadline, waited.changed(worker, due)) => {}
+                _ = timeout_at(fetch.deadline, waited.changed(worker, |it| self.shares.next_expiry(it))) => {}
             }
         }
     }
@@ -113,25 +109,15 @@ impl Queues {
         let settings = self.shares.settings_of(self, group);
         let opened = try_join_all(partitions.iter().map(|&id| self.share_partition(group, id, &settings))).await?;
         let mut waited = WaitedFor(opened);
-        let free = loop {
-            let now = self.shares.now();
-            let is_free =
-                |it: &mut Arc<SharePartition>| it.has_free_records(now, &settings) && it.turns.promise(worker);
-            let free: Vec<_> = waited.0.extract_if(.., is_free).collect();
-            if !free.is_empty() || Instant::now() >= deadline {
-                break free;
+        loop {
+            let (now, count) = (self.shares.now(), waited.0.len());
+            waited.0.retain(|it| !(it.has_free_records(now, &settings) && it.turns.promise()));
+            if waited.0.len() < count || Instant::now() >= deadline {
+                waited.0.retain(|it| it.flight().records.has_later()); // another worker must watch for those
+                return Ok(());
             }
-            timeout_at(deadline, waited.changed(worker, self.shares.next_expiry(&waited.0, deadline))).await.ok();
-        };
-        waited.0.retain(|partition| partition.flight().records.has_later()); // another worker must watch for those
-        for partition in free {
-            let (service, settings) = (self.clone(), settings.clone());
-            model::spawn(async move {
-                sleep(TURN).await;
-                partition.turns.end_promise(partition.has_free_records(service.shares.now(), &settings));
-            });
+            timeout_at(deadline, waited.changed(worker, |it| self.shares.next_expiry(it))).await.ok();
         }
-        Ok(())
     }
 
     async fn acquire_from_all(
@@ -139,6 +125,7 @@ impl Queues {
         member: &Member,
         settings: &ShareSettings,
         fetch: &ShareFetch,
+        worker: WorkerKey,
         opened: Opened,
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut acquirer = Acquirer {
@@ -153,7 +140,6 @@ impl Queues {
         for (id, opened) in opened {
             let taken = match opened {
                 Ok(partition) if acquirer.remaining > 0 && max_bytes > 0 => {
-                    let worker = partition.turns.note_look().unwrap_or_else(|| WorkerKey::of(&member.id));
                     let (after, taken) =
                         partition.acquire(self, acquirer, max_bytes, fetch.whole_batches, settings).await;
                     acquirer = after;

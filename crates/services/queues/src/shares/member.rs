@@ -6,6 +6,7 @@ use std::sync::Arc;
 use access::Client;
 use backup_sync::Confirmed;
 use model::{ErrorCode, PartitionId};
+use partitions::WorkerKey;
 use security::{Operation, ResourceType};
 
 use crate::service::Queues;
@@ -107,7 +108,7 @@ impl ShareMember<'_> {
         if min_bytes > 1 {
             service.wait_for_share_bytes(member, settings, &fetch, min_bytes).await;
         }
-        let taken = service.share_fetch(member, settings, &fetch).await;
+        let taken = service.share_fetch(member, settings, &fetch, WorkerKey::of(&member.id)).await;
         results.throttle_time_ms = client.charge_locked(taken.iter().flat_map(|(_, it)| it).map(Taken::bytes).sum());
         results.taken.extend(taken);
     }

@@ -118,13 +118,10 @@ impl Shares {
         Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
     }
 
-    /// Returns the next time at which a lock expires or a delayed record is due in any of the partitions, or `deadline`
-    /// if that is earlier.
-    pub(crate) fn next_expiry(&self, partitions: &[Arc<SharePartition>], deadline: Instant) -> Instant {
-        let now = self.now();
-        let wait_ms = partitions.iter().filter_map(|partition| partition.flight().records.next_expiry_in(now)).min();
-        let wait = wait_ms.map_or(MAX_WAIT, |wait_ms| Duration::from_millis(wait_ms.max(0).unsigned_abs()));
-        deadline.min(Instant::now() + wait.min(MAX_WAIT))
+    /// Returns the next time at which a lock expires or a delayed record is due in a partition.
+    pub(crate) fn next_expiry(&self, partition: &SharePartition) -> Option<Instant> {
+        let wait_ms = partition.flight().records.next_expiry_in(self.now())?;
+        Some(Instant::now() + Duration::from_millis(wait_ms.max(0).unsigned_abs()).min(MAX_WAIT))
     }
 
     /// Forgets the in-memory state of all groups in the partitions of deleted topics.

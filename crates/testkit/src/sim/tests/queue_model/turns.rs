@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{Producer, ProducerOptions, Record};
 use futures::future::join_all;
 use model::BrokerId;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, TopicName};
 
@@ -96,7 +96,7 @@ fn idle_workers_of_all_clients_take_turns() {
             let (leader, last) = (spread_lanes(&player).await, brokers as usize - 1);
             let workers = [(Via::Amqp, 0), (Via::Amqp, last), (Via::Kafka, leader), (Via::ShareGroup, 0)];
             let counts = shares(&player, workers, delay_ms).await;
-            assert!(counts.iter().all(|count| (14..=26).contains(count)), "{brokers}, {delay_ms}: {counts:?}");
+            assert!(counts.iter().all(|count| (18..=22).contains(count)), "{brokers}, {delay_ms}: {counts:?}");
         });
     }
 }
@@ -136,4 +136,24 @@ fn a_worker_whose_broker_is_frozen_delays_no_other() {
     }
     // One of the frozen brokers may be the queue's coordinator, which each delivery needs.
     assert!(delays.iter().any(|delay| (50..300).contains(delay)), "{delays:?}");
+}
+
+/// Both the wait for records and a request open a new source partition, which writes the group's state.
+#[test]
+fn a_request_during_a_hung_wait_for_records_does_not_block_the_queue() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let (at, node) = (player.at(0), &player.context.fleet.nodes()[0]);
+        let mut worker = at.amqp().await.unwrap();
+        at.client.add_partitions(&at.topic(), 2).await.unwrap();
+        node.stall_disk();
+        worker.consume("jobs", 1, false).await.unwrap();
+        for pause in [7, 17, 27] {
+            sleep(Duration::from_secs(pause)).await;
+            assert!(at.hold(Via::Amqp, 0).await.is_err());
+        }
+        node.set_sync_time(Duration::ZERO);
+        sleep(Duration::from_secs(30)).await;
+        at.send(Via::Kafka, 1).await.unwrap();
+        timeout(Duration::from_secs(10), worker.delivery()).await.unwrap().unwrap();
+    });
 }
