@@ -232,6 +232,17 @@ fn a_failed_sync_ends_the_checkpoints_of_a_log() {
 }
 
 #[test]
+fn a_checkpoint_fails_if_something_else_has_removed_an_open_segment() {
+    let disk = new_disk(1);
+    let log = new_log(&disk, small());
+    fill(&log, 1, 100);
+    log.begin_checkpoint().1.run().unwrap();
+    fill(&log, 1, 100);
+    disk.remove_file(&path("00000000000000000000.log")).unwrap();
+    assert!(log.begin_checkpoint().1.run().is_err_and(|error| error.is_final()));
+}
+
+#[test]
 fn a_job_that_finds_no_descriptor_leaves_its_work_to_the_next() {
     for opened in [".log", "timeindex", "orders"] {
         let disk = new_disk(1);

@@ -187,11 +187,13 @@ impl SyncJob {
 
     /// Returns the file handle that wrote the batches, if it is still open, because the kernel is sure to report a failed
     /// write-back to this handle. Otherwise opens the file again: the old handle was synced before it was closed.
+    /// Fails if the file was removed, since its sync would succeed.
     fn file(&self, name: Name, kind: Kind) -> io::Result<Arc<dyn File>> {
         let SharedLog { files, dir, .. } = &*self.shared;
+        let path = kind.path(dir, name);
         match self.shared.if_open(name).filter(|_| kind == Kind::Log) {
-            Some(open) => Ok(open.to_sync()),
-            None => files.disk().open(&kind.path(dir, name), Open::Write),
+            Some(open) if files.disk().exists(&path)? => Ok(open.to_sync()),
+            _ => files.disk().open(&path, Open::Write),
         }
     }
 }
