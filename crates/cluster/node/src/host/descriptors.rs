@@ -23,6 +23,9 @@ const MAX_SEGMENTS: usize = 16_384;
 const MIN_HTTP_CONNECTIONS: usize = 64;
 const MAX_HTTP_CONNECTIONS: usize = 4096;
 
+/// The other ports get these connections even if the limit is so low that they must come from the reserve.
+const MIN_CONNECTIONS: usize = 32;
+
 /// The number of connections below which a broker logs a warning at start.
 const FEW_CONNECTIONS: usize = 1000;
 
@@ -69,7 +72,8 @@ impl Descriptors {
         let segments = (half - index_descriptors(half)).clamp(1, MAX_SEGMENTS);
         let all = remaining.saturating_sub(segments + index_descriptors(segments));
         let http_connections = (all / 4).clamp(MIN_HTTP_CONNECTIONS, MAX_HTTP_CONNECTIONS);
-        Descriptors { segments, connections: all.saturating_sub(http_connections), http_connections }
+        let connections = all.saturating_sub(http_connections).max(MIN_CONNECTIONS);
+        Descriptors { segments, connections, http_connections }
     }
 
     /// Logs a warning if only few clients can connect.
@@ -107,7 +111,8 @@ mod tests {
         assert_eq!(shares(1024), (361, 314, 104));
         assert_eq!(shares(20_000), (9644, 7425, 2475));
         assert_eq!(shares(1 << 20), (16_384, 1_017_355, 4096));
-        assert_eq!(shares(100), (1, 0, 64));
+        assert_eq!(shares(256), (25, 32, 64));
+        assert_eq!(shares(100), (1, 32, 64));
     }
 
     #[test]
