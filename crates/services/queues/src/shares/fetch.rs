@@ -110,10 +110,13 @@ impl Queues {
         let opened = try_join_all(partitions.iter().map(|&id| self.share_partition(group, id, &settings))).await?;
         let mut waited = WaitedFor(opened);
         loop {
-            let (now, count) = (self.shares.now(), waited.0.len());
-            waited.0.retain(|it| !(it.has_free_records(now, &settings) && it.turns.promise()));
-            if waited.0.len() < count || Instant::now() >= deadline {
-                waited.0.retain(|it| it.flight().records.has_later()); // another worker must watch for those
+            let now = self.shares.now();
+            let is_promised =
+                waited.0.iter().filter(|it| it.has_free_records(now, &settings) && it.turns.promise()).count() > 0;
+            if is_promised || Instant::now() >= deadline {
+                // Another worker must watch for delayed records. But one that woke now would take the promised record,
+                // so this worker's next request wakes it.
+                waited.0.retain(|it| !is_promised && it.flight().records.has_later());
                 return Ok(());
             }
             timeout_at(deadline, waited.changed(worker, |it| self.shares.next_expiry(it))).await.ok();

@@ -81,10 +81,10 @@ impl Protocols<'_> {
     async fn try_share_group(&self, verdict: Verdict) -> Answer<Option<u64>> {
         let topic = self.client.topic(&self.topic()).await?;
         let [group_id, member_id] = [self.name(), "member"].map(|it| Some(StrBytes::from_static_str(it)));
-        for partition in &topic.partitions {
-            let leader = address(partition.leader.ok_or(ErrorCode::NotLeaderOrFollower.name())?.0);
+        for led in topic.partitions.chunk_by(|one, other| one.leader == other.leader) {
+            let leader = address(led[0].leader.ok_or(ErrorCode::NotLeaderOrFollower.name())?.0);
             let mut connection = Connection::open(&self.context, &leader, "member").or(Err("the broker is down"))?;
-            let partitions = vec![FetchPartition::default().with_partition_index(partition.index)];
+            let partitions = led.iter().map(|it| FetchPartition::default().with_partition_index(it.index)).collect();
             let fetch = ShareFetchRequest {
                 group_id: group_id.clone(),
                 member_id: member_id.clone(),
@@ -98,15 +98,16 @@ impl Protocols<'_> {
             };
             let response = connection.call(2, &fetch).await.or(Err("no response"))?;
             check(response.error_code)?;
-            let Some(found) = response.responses.iter().flat_map(|it| &it.partitions).next() else { continue };
-            check(found.data.error_code)?;
-            let Some(offset) = found.data.acquired_records.first().map(|it| it.first_offset) else { continue };
+            let mut answers = response.responses.iter().flat_map(|it| &it.partitions);
+            answers.clone().try_for_each(|it| check(it.data.error_code))?;
+            let Some(found) = answers.find(|it| !it.data.acquired_records.is_empty()) else { continue };
+            let offset = found.data.acquired_records[0].first_offset;
             let bytes = found.records.iter().map(|chunk| chunk.read()).collect::<Result<Vec<_>, _>>()?.concat();
             let batch = BatchView::all(&bytes).find(|it| it.head().last_offset() >= offset).ok_or("no batch")?;
             let kind = [Verdict::Accept, Verdict::Release, Verdict::Reject].iter().position(|it| *it == verdict);
             let one = AcknowledgementBatch::default().with_first_offset(offset).with_last_offset(offset);
             let batches = vec![one.with_acknowledge_types(vec![kind.unwrap() as i8 + 1])];
-            let partition = AcknowledgePartition::default().with_partition_index(partition.index);
+            let partition = AcknowledgePartition::default().with_partition_index(found.data.partition_index);
             let partitions = vec![partition.with_acknowledgement_batches(batches)];
             let acknowledge = ShareAcknowledgeRequest::default()
                 .with_group_id(group_id.map(Into::into))

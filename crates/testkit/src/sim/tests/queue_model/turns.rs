@@ -63,6 +63,7 @@ async fn shares<const N: usize>(player: &Player<'_>, workers: [(Via, usize); N],
     let send = async {
         let at = player.at(0);
         let topic = at.client.topic(&at.topic()).await.unwrap();
+        let partitions = topic.partitions.len() as i32;
         let mut producer = Producer::start(at.client.clone(), topic, ProducerOptions::default()).await.unwrap();
         for number in 0..80 {
             sleep(Duration::from_millis(730)).await;
@@ -71,11 +72,12 @@ async fn shares<const N: usize>(player: &Player<'_>, workers: [(Via, usize); N],
             } else {
                 let delay = delay_ms.to_string();
                 let headers = &[record::Header { key: b"queue.delay.ms", value: Some(delay.as_bytes()) }];
-                producer.send(Record { value: Some(b"1"), headers, ..Record::default() }).await.unwrap();
+                let partition = Some(number as i32 % partitions);
+                producer.send(Record { value: Some(b"1"), partition, headers, ..Record::default() }).await.unwrap();
                 producer.flush().await.unwrap();
             }
         }
-        sleep(Duration::from_secs(2)).await;
+        sleep(Duration::from_secs(4)).await;
     };
     tokio::select! { _ = join_all(workers) => {}, () = send => {} }
     *counts.borrow()
@@ -99,6 +101,16 @@ fn idle_workers_of_all_clients_take_turns() {
             assert!(counts.iter().all(|count| (18..=22).contains(count)), "{brokers}, {delay_ms}: {counts:?}");
         });
     }
+}
+
+#[test]
+fn delayed_records_in_other_partitions_take_no_turn_from_a_worker() {
+    with_queue_of(Origin::Share, 1, &[], async |player| {
+        let at = player.at(0);
+        at.client.add_partitions(&at.topic(), 2).await.unwrap();
+        let counts = shares(&player, [(Via::Amqp, 0), (Via::ShareGroup, 0)], 3000).await;
+        assert!(counts.iter().all(|count| (38..=42).contains(count)), "{counts:?}");
+    });
 }
 
 /// Its worker may be busy with a record from another broker.
