@@ -20,7 +20,7 @@ use queue::Queue;
 
 pub use layout::{Defaults, Growth, Layout, TopicSpec, check_replicas};
 pub use shards::missing_shards;
-pub(crate) use shards::{max_shards, pins_assignments};
+pub(crate) use shards::{max_shards, pins_assignments, shards_to_lead};
 
 /// The maximum number of partitions that one request may create, as in Kafka. An entry must stay small enough to be
 /// replicated and applied within a few heartbeats.

@@ -96,7 +96,7 @@ pub(crate) fn max_shards<'a>(brokers: impl Iterator<Item = &'a BrokerImage>, per
 }
 
 /// Returns the number of shards that a broker should lead for each replication factor.
-fn shards_to_lead(broker: &BrokerImage, per_broker: u32) -> u32 {
+pub(crate) fn shards_to_lead(broker: &BrokerImage, per_broker: u32) -> u32 {
     broker.shards.unwrap_or(per_broker)
 }
 

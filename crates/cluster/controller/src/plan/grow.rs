@@ -2,7 +2,7 @@
 //! plans this, so the rules here may differ between versions.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::BrokerId;
 
@@ -10,7 +10,7 @@ use super::load::{Loads, weight};
 use super::{Known, Policy, in_rack_of};
 use crate::command::{ChangeShardMembers, CreateShards, MembersChange};
 use crate::image::{BrokerImage, ClusterImage, ShardImage};
-use crate::placement::{Layout, missing_shards};
+use crate::placement::{Layout, missing_shards, shards_to_lead};
 
 /// Plans new shards, so that each broker leads `shards.per.broker` shards for each replication factor in use. New
 /// partitions go to these shards too.
@@ -27,7 +27,7 @@ pub(super) fn factors_in_use(image: &ClusterImage) -> BTreeSet<usize> {
 }
 
 /// Balances the load of brokers: the partitions that they store, and those that they lead. A step replaces one member
-/// of a shard by another broker, or changes the order of the members.
+/// of a shard by another broker, or changes the order of the members. Brokers lead in proportion to their `shards.per.broker`.
 ///
 /// Steps are planned only while no shard is changing its members and no broker is temporarily offline, for at most
 /// [`Policy::moves`] shards at a time. Each step reduces the sum of the squares of all loads, so balancing always
@@ -44,12 +44,14 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
     let mut loads = Loads::of(image);
     let can_take = |broker: &&BrokerImage| broker.is_available() && !known.impaired.contains(&broker.id);
     let available: Vec<&BrokerImage> = image.brokers().map(AsRef::as_ref).filter(can_take).collect();
+    let size = |broker: &BrokerImage| i64::from(shards_to_lead(broker, policy.shards_per_broker).max(1));
+    let sizes: BTreeMap<BrokerId, i64> = image.brokers().map(|broker| (broker.id, size(broker))).collect();
     let mut shards: Vec<MembersChange> = Vec::new();
     let with_pins = LazyCell::new(|| image.shards_of_pinned_partitions());
     while shards.len() < policy.moves {
         let movable = usable().filter(|shard| !shard.pinned);
         let free = movable.filter(|shard| !shards.iter().any(|change| change.shard == shard.id));
-        let balance = Balance::new(image, &available, &loads);
+        let balance = Balance::new(image, &available, &loads, &sizes);
         let steps = free.flat_map(|shard| balance.steps(shard)).filter(|(_, shard, _)| !with_pins.contains(&shard.id));
         let steps = steps.filter(|(.., to)| !to.iter().any(|id| known.broken.contains(id)));
         let best = steps.min_by_key(|(change, shard, to)| (*change, shard.id, to.clone()));
@@ -67,25 +69,39 @@ struct Balance<'a> {
     loads: &'a Loads,
     /// A tenth of the average load of a broker. A step copies partitions, so a smaller improvement is not worth it.
     min_gain: i64,
-    /// The lowest loads of the available brokers.
+    /// The `shards.per.broker` of all brokers, and their mean.
+    sizes: &'a BTreeMap<BrokerId, i64>,
+    mean_size: i64,
+    /// The lowest stored load of the available brokers.
     min_stored: i64,
-    min_led: i64,
+    /// The available broker of each size that leads least.
+    least_leading: Vec<BrokerId>,
 }
 
 impl<'a> Balance<'a> {
-    fn new(image: &'a ClusterImage, available: &'a [&'a BrokerImage], loads: &'a Loads) -> Self {
+    fn new(
+        image: &'a ClusterImage,
+        available: &'a [&'a BrokerImage],
+        loads: &'a Loads,
+        sizes: &'a BTreeMap<BrokerId, i64>,
+    ) -> Self {
         let stored = || available.iter().map(|broker| loads.stored(broker.id));
+        let mut least_leading: Vec<BrokerId> = available.iter().map(|broker| broker.id).collect();
+        least_leading.sort_by_key(|id| (sizes[id], loads.led(*id)));
+        least_leading.dedup_by_key(|id| sizes[id]);
         Balance {
             image,
             available,
             loads,
             min_gain: stored().sum::<i64>() / (10 * available.len().max(1) as i64),
+            sizes,
+            mean_size: sizes.values().sum::<i64>() / sizes.len().max(1) as i64,
             min_stored: stored().min().unwrap_or(0),
-            min_led: available.iter().map(|broker| loads.led(broker.id)).min().unwrap_or(0),
+            least_leading,
         }
     }
 
-    /// Returns the changes to one shard that improve the balance enough, each with its [`imbalance_change`]. An empty shard
+    /// Returns the changes to one shard that improve the balance enough, each with its [`Self::imbalance_change`]. An empty shard
     /// never changes, because [`new_shards`] would recreate it on the old brokers.
     fn steps<'s>(&self, shard: &'s ShardImage) -> Vec<(i64, &'s ShardImage, Vec<BrokerId>)> {
         if shard.partitions == 0 {
@@ -97,7 +113,7 @@ impl<'a> Balance<'a> {
             members
         });
         let all = self.exchanges(shard).into_iter().chain(orders);
-        all.map(|to| (imbalance_change(self.loads, shard, &to), shard, to))
+        all.map(|to| (self.imbalance_change(shard, &to), shard, to))
             .filter(|(change, ..)| self.is_enough(shard, *change))
             .collect()
     }
@@ -124,32 +140,36 @@ impl<'a> Balance<'a> {
     /// balanced cluster, no shard is compared with every broker.
     fn may_gain(&self, shard: &ShardImage, leaving: BrokerId) -> bool {
         let weight = weight(shard);
-        let change = |load: i64, min: i64| square_change(load, -weight) + square_change(min, weight);
+        let stored = square_change(self.loads.stored(leaving), -weight) + square_change(self.min_stored, weight);
+        let coming = self.least_leading.iter().map(|id| self.led_change(*id, weight)).min().unwrap_or(0);
         let leads = shard.preferred_leader() == Some(leaving);
-        let led = if leads { change(self.loads.led(leaving), self.min_led) } else { 0 };
-        self.is_enough(shard, change(self.loads.stored(leaving), self.min_stored) + led)
+        self.is_enough(shard, stored + if leads { self.led_change(leaving, -weight) + coming } else { 0 })
     }
 
-    /// Returns true if a step for a shard with this [`imbalance_change`] is worth its cost.
+    /// Returns true if a step for a shard with this [`Self::imbalance_change`] is worth its cost.
     fn is_enough(&self, shard: &ShardImage, change: i64) -> bool {
         change < -self.min_gain * weight(shard)
     }
-}
 
-/// Returns the change to the sum of the squares of all loads, stored and led, if a shard gets the members `to`. It is
-/// negative if the balance improves.
-fn imbalance_change(loads: &Loads, shard: &ShardImage, to: &[BrokerId]) -> i64 {
-    let from = &shard.members;
-    let change = |load: i64, is_on: bool, was_on: bool| {
-        square_change(load, weight(shard) * (i64::from(is_on) - i64::from(was_on)))
-    };
-    let affected = from.iter().chain(to.iter().filter(|id| !from.contains(id)));
-    affected
-        .map(|id| {
-            change(loads.stored(*id), to.contains(id), from.contains(id))
-                + change(loads.led(*id), to.first() == Some(id), from.first() == Some(id))
-        })
-        .sum()
+    /// Returns the change to the sum of the squares of all loads, stored and led, if a shard gets the members `to`. It is
+    /// negative if the balance improves.
+    fn imbalance_change(&self, shard: &ShardImage, to: &[BrokerId]) -> i64 {
+        let from = &shard.members;
+        let more = |is_on: bool, was_on: bool| weight(shard) * (i64::from(is_on) - i64::from(was_on));
+        let affected = from.iter().chain(to.iter().filter(|id| !from.contains(id)));
+        affected
+            .map(|id| {
+                square_change(self.loads.stored(*id), more(to.contains(id), from.contains(id)))
+                    + self.led_change(*id, more(to.first() == Some(id), from.first() == Some(id)))
+            })
+            .sum()
+    }
+
+    /// Returns the change to the square of the load that a broker leads. That of a large broker counts less.
+    fn led_change(&self, id: BrokerId, more: i64) -> i64 {
+        let square = |load: i64| load * load * self.mean_size / self.sizes.get(&id).unwrap_or(&self.mean_size);
+        square(self.loads.led(id) + more) - square(self.loads.led(id))
+    }
 }
 
 /// Returns (load + more)² - load².

@@ -26,6 +26,20 @@ fn a_single_broker_that_becomes_three_shares_its_partitions_and_its_vote() {
 }
 
 #[test]
+fn brokers_lead_in_proportion_to_their_shards() {
+    for sizes in [&[8, 2, 8][..], &[2, 2, 16], &[1, 4, 4, 8, 8]] {
+        let mut world = World::new(sizes.len() as i32);
+        for (id, size) in (1..).zip(sizes) {
+            world.join(Registration { shards: Some(*size), ..Registration::new(BrokerId(id), directory(id)) });
+        }
+        world.create_topic("orders", 20 * sizes.iter().sum::<u32>() as usize, 3);
+        world.run();
+        let is_near = |(led, size): (&u32, &u32)| led.abs_diff(20 * size) <= 20;
+        assert!(world.led().values().zip(sizes).all(is_near), "{sizes:?}: {:?}", world.led());
+    }
+}
+
+#[test]
 fn a_broker_with_a_bad_disk_gives_replicas_away_and_gets_none() {
     for (impaired, is_balanced) in [(1, true), (4, false)] {
         let mut world = World::new(3);
