@@ -185,8 +185,8 @@ async fn take_part(raft: &Raft, config: &Config, is_new: bool) -> Result<(), Str
 pub fn gap_in_history(log: &journal::GroupLog, applied: Option<u64>) -> Option<String> {
     let state = log.state();
     if let Some(purged) = state.purged.map(|id| id.index).filter(|purged| applied < Some(*purged)) {
-        let applied = applied.map_or("nothing".to_owned(), |index| format!("entry {index}"));
-        return Some(format!("the journal begins after entry {purged}, but the manifest ends with {applied}"));
+        let end = applied.map_or("is missing or corrupt".to_owned(), |index| format!("ends with entry {index}"));
+        return Some(format!("the journal begins after entry {purged}, but the manifest {end}"));
     }
     // Before anything was applied, a leader was elected, and votes are always synced. A corrupt log may have lost its vote.
     let index = applied.filter(|_| state.vote.is_none() && log.corruption().is_none())?;
