@@ -57,7 +57,7 @@ mod transactions;
 mod view;
 mod waiters;
 
-pub use catch_up::{CorruptAtSource, Reading, Source};
+pub use catch_up::{CorruptAtSource, LacksSpace, Reading, Source};
 pub use committed::Committed;
 pub use described::{Described, describe};
 pub use disk_space::DiskSpace;

@@ -223,13 +223,13 @@ impl Transfer {
         self.finish_whole_files()
     }
 
-    /// Advances to the next byte to fetch. Syncs the complete files now, so that little is left to sync when the log
-    /// adopts them.
+    /// Advances to the next byte to fetch. Syncs the complete files of batches now, so that little is left to sync when the
+    /// log adopts them. Indexes are hints, and wait for the checkpoint.
     fn finish_whole_files(&mut self) -> Result<(), LogError> {
         while let Some(first) = self.files.front_mut() {
             first.skip_holes(&*self.disk, &self.stage)?;
             let Some(file) = self.files.pop_front_if(|file| file.written == file.end) else { break };
-            if let Some(open) = file.file {
+            if let Some(open) = file.file.filter(|_| file.kind == Kind::Log) {
                 sync_or_remove(&*self.disk, self.stage.join(&file.staged), &*open)?;
             }
         }

@@ -88,7 +88,7 @@ impl CatchUp for PeerCatchUp {
                         io::ErrorKind::InvalidData | REQUEST_FAILED => Cause::Source,
                         _ => Cause::OwnDisk,
                     };
-                    leader.links.copies.failed(group, cause, error.to_string());
+                    leader.links.copies.failed(group, cause, error);
                 }
             }
             if let Some(place) = fetched.as_ref().err().and_then(corrupt_position) {

@@ -1,10 +1,12 @@
 //! The progress of the shard snapshots that this broker is copying. `tidelog cluster status` shows it.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use model::{Mutex, RaftGroupId};
+use shard::LacksSpace;
 use tokio::time::Instant;
 
 use crate::node::Node;
@@ -18,6 +20,9 @@ const LASTING_FAILURE: Duration = Duration::from_secs(3);
 
 /// How long a broker whose disk has rejected a copy gets no other, unless that copy succeeds after all.
 const AVOID_FOR: Duration = Duration::from_secs(60);
+
+/// The maximum number of shards whose errors are quoted.
+const MAX_QUOTED: usize = 3;
 
 /// The cause of a failed copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,6 +39,7 @@ struct Failures {
     first: Instant,
     last: Instant,
     error: String,
+    space: Option<LacksSpace>,
 }
 
 impl Failures {
@@ -75,12 +81,13 @@ impl RunningCopies {
         self.failures.lock().remove(&group);
     }
 
-    pub(crate) fn failed(&self, group: RaftGroupId, cause: Cause, error: String) {
+    pub(crate) fn failed(&self, group: RaftGroupId, cause: Cause, error: &io::Error) {
         let (mut failures, now) = (self.failures.lock(), Instant::now());
         failures.retain(|_, it| now - it.last < AVOID_FOR);
         let earlier = failures.get(&group).filter(|it| it.cause == cause && now - it.last < REPORT_FAILURE_FOR);
         let first = earlier.map_or(now, |it| it.first);
-        failures.insert(group, Failures { cause, first, last: now, error });
+        let space = error.get_ref().and_then(|inner| inner.downcast_ref()).copied();
+        failures.insert(group, Failures { cause, first, last: now, error: error.to_string(), space });
     }
 
     /// Returns true if this broker's disk has lately kept rejecting a copy.
@@ -95,9 +102,15 @@ impl RunningCopies {
         let failures = self.failures.lock();
         let is_current =
             |it: &Failures| it.cause == cause && it.are_lasting() && it.last.elapsed() < REPORT_FAILURE_FOR;
-        let current = failures.iter().filter(|(_, it)| is_current(it));
-        let errors: Vec<String> = current.map(|(group, it)| format!("{group}: {}", it.error)).collect();
-        (!errors.is_empty()).then(|| errors.join("; "))
+        let current: Vec<_> = failures.iter().filter(|(_, it)| is_current(it)).collect();
+        // The shards share the disk, so only their total tells how much it lacks.
+        if let Some(mut total) = current.iter().find_map(|(_, it)| it.space) {
+            total.needed = current.iter().filter_map(|(_, it)| it.space).map(|it| it.needed).sum();
+            return Some(total.to_string());
+        }
+        let quoted = current.iter().take(MAX_QUOTED).map(|(group, it)| format!("{group}: {}", it.error));
+        let more = (current.len() > MAX_QUOTED).then(|| format!("and {} more", current.len() - MAX_QUOTED));
+        (!current.is_empty()).then(|| quoted.chain(more).collect::<Vec<_>>().join("; "))
     }
 }
 
@@ -129,10 +142,24 @@ impl Node {
         } else {
             let rate = self.config().catch_up_max_bytes_per_second() >> 20;
             format!(
-                "it copies up to {rate} MiB per second; to change that, run `tidelog config set broker all \
-                 catch.up.max.bytes.per.second=N`"
+                "it copies up to {rate} MiB per second, which must be more than is written; to change that, run \
+                 `tidelog config set broker all catch.up.max.bytes.per.second=N`"
             )
         };
         Some(Problem::limited(what, hint))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_space_that_shards_lack_is_added_up_with_one_reserve() {
+        let copies = RunningCopies::default();
+        let space = LacksSpace { needed: 50 << 20, kept: 7 << 20, free: 20 << 20 };
+        (1..=8).for_each(|id| copies.failed(RaftGroupId(id), Cause::NoSpace, &io::Error::other(space)));
+        let expected = "407 MiB are needed on the disk, with a reserve, but only 20 MiB are free";
+        assert_eq!(copies.errors(Cause::NoSpace).unwrap(), expected);
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 /// A chunk holds at most one second's worth of bytes divided by this number. This bounds the time that each chunk
 /// takes: a call that waits behind the chunks of many other calls must still be answered before its timeout.
-const PIECES_PER_SECOND: u64 = 32;
+const PIECES_PER_SECOND: u64 = 64;
 
 /// The longest idle time that earns credit. A copy does not wait here while its chunk is read, sent and written, or
 /// waits in the other broker's throttle. Without credit for that time, it would stay far below the rate.
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn a_piece_is_never_much_of_a_second() {
         assert_eq!(Throttle::new(1 << 40).piece_bytes(), PIECE_BYTES);
-        assert_eq!(Throttle::new(1 << 20).piece_bytes(), 32 << 10);
+        assert_eq!(Throttle::new(1 << 20).piece_bytes(), 16 << 10);
         assert_eq!(Throttle::new(1).piece_bytes(), 1);
     }
 }

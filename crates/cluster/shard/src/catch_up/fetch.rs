@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use disk::Disk;
+use futures::{StreamExt, TryStreamExt, stream};
 use log::{CompactionHold, CopySize, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
 use model::{Executor, Mutex, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,9 @@ use crate::DiskSpace;
 use crate::garbage::PinId;
 use crate::pending_checkpoint::PendingCheckpoint;
 use crate::view::View;
+
+/// The number of partitions that are fetched concurrently. Each takes three round trips and a sync, however little it lacks.
+const CONCURRENT_PARTITIONS: usize = 8;
 
 /// The future that resolves to the bytes of a requested piece.
 pub type Reading = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
@@ -42,8 +46,7 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// Sends a request and returns the reply. There is one request at a time, so a source can slow down the whole
-    /// fetch.
+    /// Sends a request and returns the reply. There are few requests at a time, so a source can slow down the whole fetch.
     fn read(&self, request: Bytes) -> Reading;
 }
 
@@ -161,6 +164,19 @@ impl CorruptAtSource {
     }
 }
 
+/// A state that does not fit on this member's disk. [`fetch_offered`](crate::Shard::fetch_offered) returns this error wrapped in
+/// its `io::Error`.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("{} MiB are needed on the disk, with a reserve, but only {} MiB are free", (.needed + .kept).div_ceil(1 << 20), .free >> 20)]
+pub struct LacksSpace {
+    /// The bytes that the rest of the state takes.
+    pub needed: u64,
+    /// The part of the reserve that must stay free.
+    pub kept: u64,
+    /// The free bytes of the disk.
+    pub free: u64,
+}
+
 /// Converts an error of the local log. The caller tells a full disk by the error's kind.
 fn io_error(error: LogError) -> io::Error {
     io::Error::new(if error.is_disk_full() { io::ErrorKind::StorageFull } else { io::ErrorKind::Other }, error)
@@ -222,14 +238,16 @@ impl Fetch<'_> {
             state.partitions.iter().map(|offered| (offered.replica(), offered.record.log.clone())).collect();
         let (held, staged_bytes, missing_bytes) = self.blocking(move |here| here.prepare(index, &logs)).await?;
         self.source.begin(staged_bytes, missing_bytes);
-        for offered in &state.partitions {
-            let replica = offered.replica();
-            self.partition(&replica, offered.record.log.clone()).await.map_err(|err| named(&replica, err))?;
-        }
+        let copies: Vec<_> = state.partitions.iter().map(|it| self.partition(it.replica(), &it.record.log)).collect();
+        stream::iter(copies).buffer_unordered(CONCURRENT_PARTITIONS).try_collect::<()>().await?;
         Ok(held)
     }
 
-    async fn partition(&self, replica: &Replica, log: LogDescription) -> io::Result<()> {
+    async fn partition(&self, replica: Replica, log: &LogDescription) -> io::Result<()> {
+        self.transfer(&replica, log.clone()).await.map_err(|err| named(&replica, err))
+    }
+
+    async fn transfer(&self, replica: &Replica, log: LogDescription) -> io::Result<()> {
         let (of, pin) = (replica.clone(), self.pin);
         let mut transfer = self.blocking(move |here| here.begin(&of, &log, pin)).await?;
         while let Some(piece) = transfer.next() {
@@ -315,11 +333,9 @@ impl LocalShard {
     /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve or a part of it.
     fn check_space(&self, needed: u64, may_use_reserve: bool) -> io::Result<()> {
         let kept = self.disk_space.kept_by_copy(may_use_reserve);
-        let (needed, free) = (needed + kept, self.stage.available_bytes(&*self.disk)?);
-        if needed > free {
-            let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
-            let reason = format!("it needs {needed} MiB on the disk, with a reserve, but only {free} MiB are free");
-            return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
+        let free = self.stage.available_bytes(&*self.disk)?;
+        if needed + kept > free {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, LacksSpace { needed, kept, free }));
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ mod obsolete;
 mod offer;
 mod stage;
 
-pub use fetch::{CorruptAtSource, Reading, Source};
+pub use fetch::{CorruptAtSource, LacksSpace, Reading, Source};
 #[cfg(test)]
 pub(crate) use fetch::{Fetched, Part, Request};
 pub(crate) use fetch::{LocalShard, blocking, fetch, serve};

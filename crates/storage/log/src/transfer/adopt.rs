@@ -2,9 +2,10 @@
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use disk::{Disk, Open};
+use disk::{File, Open};
 
 use super::stage::{StagedFiles, file_name};
 use super::{MissingPart, PIECE_BYTES, SegmentPlan};
@@ -70,16 +71,20 @@ impl SharedLog {
         tag: &str,
     ) -> Result<Segment, LogError> {
         let (name, here) = (segment.name(), segment.info.log_bytes);
+        let mut extended = Segment { open: segment.open.clone(), ..Segment::new(plan.theirs) };
         if plan.theirs.log_bytes > here {
             let from = staged.start_of(plan.theirs.name(), "", here).ok_or_else(|| self.not_fetched(name))?;
             let file = file_name(plan.theirs.name(), Kind::Log, from, "");
             let path = staged.whole(&file, plan.theirs.log_bytes - from).ok_or_else(|| self.not_fetched(name))?;
-            self.copy(&path, here - from, &Kind::Log.path(&self.dir, name), here)?;
+            // The checkpoint syncs this handle, concurrently with those of other logs.
+            let open = self.open(segment)?;
+            self.copy(&path, here - from, (&*open.log, &Kind::Log.path(&self.dir, name)), here)?;
+            open.wrote();
+            extended.open = Arc::downgrade(&open);
         }
-        let mut extended = Segment { open: segment.open.clone(), ..Segment::new(plan.theirs) };
         for kind in Kind::INDEXES {
             match self.staged_index(plan, kind, staged, tag) {
-                Some(path) => self.copy(&path, 0, &kind.path(&self.dir, name), 0)?,
+                Some(path) => drop(self.copy_whole(&path, &kind.path(&self.dir, name))?),
                 None => extended.needs_indexes |= plan.theirs.bytes_of(kind) > 0,
             }
         }
@@ -123,24 +128,33 @@ impl SharedLog {
     fn link(&self, from: &Path, to: &Path) -> Result<(), LogError> {
         match self.files.disk().link(from, to) {
             Err(error) if matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::PermissionDenied) => {
-                self.copy(from, 0, to, 0)
+                // Sync now: the checkpoint uses another file handle, to which the kernel may not report a failed write-back.
+                self.copy_whole(from, to)?.sync_data().map_err(LogError::io(to))
             }
             linked => linked.map_err(LogError::io(to)),
         }
     }
 
+    /// Copies a file over the beginning of another, and returns that one.
+    fn copy_whole(&self, from: &Path, to: &Path) -> Result<Arc<dyn File>, LogError> {
+        let target = self.files.disk().open(to, Open::Create).map_err(LogError::io(to))?;
+        self.copy(from, 0, (&*target, to), 0).map(|()| target)
+    }
+
     /// Copies the rest of a file, from `position` on, to the position `at` of another file.
-    fn copy(&self, from: &Path, mut position: u64, to: &Path, mut at: u64) -> Result<(), LogError> {
-        let disk: &dyn Disk = &**self.files.disk();
-        let source = disk.open(from, Open::Read).map_err(LogError::io(from))?;
-        let target = disk.open(to, Open::Create).map_err(LogError::io(to))?;
+    fn copy(
+        &self,
+        from: &Path,
+        mut position: u64,
+        (target, to): (&dyn File, &Path),
+        mut at: u64,
+    ) -> Result<(), LogError> {
+        let source = self.files.disk().open(from, Open::Read).map_err(LogError::io(from))?;
         let mut buffer = vec![0; PIECE_BYTES];
         loop {
             let read = source.read_at(&mut buffer, position).map_err(LogError::io(from))?;
             if read == 0 {
-                // Sync now: the checkpoint uses another file handle, to which the kernel may not report a failed
-                // write-back.
-                return target.sync_data().map_err(LogError::io(to));
+                return Ok(());
             }
             target.write_all_at(&[IoSlice::new(&buffer[..read])], at).map_err(LogError::io(to))?;
             position += read as u64;

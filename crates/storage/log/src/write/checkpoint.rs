@@ -68,13 +68,12 @@ pub fn delete_dir(disk: &dyn Disk, dir: &Path) -> Result<(), LogError> {
         disk.remove_file(&path).map_err(LogError::io(&path))?;
     }
     disk.remove_dir(dir).map_err(LogError::io(dir))?;
+    // This fails while the topic has other partitions. Listing them instead would take quadratic time for a whole topic.
     if let Some(topic) = dir.parent()
-        && disk.list(topic).is_ok_and(|rest| rest.is_empty())
+        && let Err(error) = disk.remove_dir(topic)
+        && error.kind() != ErrorKind::DirectoryNotEmpty
     {
-        // Another partition of the topic may be created concurrently. Then the directory is not empty, and stays.
-        if let Err(error) = disk.remove_dir(topic) {
-            tracing::debug!(dir = %topic.display(), %error, "the topic's directory stays");
-        }
+        tracing::debug!(dir = %topic.display(), %error, "the topic's directory stays");
     }
     Ok(())
 }

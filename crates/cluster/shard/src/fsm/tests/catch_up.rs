@@ -18,13 +18,23 @@ struct Leader<'a> {
     replies: AtomicU64,
     /// The reply, counted from 0, in which a byte is changed.
     corruptions: u64,
+    /// The partition of each request for a file.
+    asked: model::Mutex<Vec<String>>,
 }
 
 impl<'a> Leader<'a> {
     fn of(bench: &'a Bench) -> Self {
         let counter = AtomicU64::default;
         let (dies_after, max_bytes, corruptions) = (u64::MAX, 100, u64::MAX);
-        Leader { bench, sent: counter(), dies_after, max_bytes, replies: counter(), corruptions }
+        Leader {
+            bench,
+            sent: counter(),
+            dies_after,
+            max_bytes,
+            replies: counter(),
+            corruptions,
+            asked: Default::default(),
+        }
     }
 }
 
@@ -38,7 +48,8 @@ impl Source for Leader<'_> {
         };
         let number = self.replies.fetch_add(1, Ordering::Relaxed);
         if let Ok(bytes) = &mut read {
-            if matches!(rmp_serde::from_slice::<Request>(&request).unwrap().what, Part::File { .. }) {
+            if let Part::File { replica, .. } = rmp_serde::from_slice::<Request>(&request).unwrap().what {
+                self.asked.lock().push(replica.to_string());
                 self.sent.fetch_add(bytes.len() as u64 - 4, Ordering::Relaxed);
             }
             if number == self.corruptions {
@@ -158,6 +169,29 @@ fn a_follower_behind_the_journal_copies_only_what_it_lacks() {
 }
 
 #[test]
+fn partitions_are_fetched_concurrently() {
+    let (mut leader, follower) = behind();
+    let offer = leader.machine.offer().unwrap();
+    let source = Leader::of(&leader);
+    fetch_from(&source, &follower, &offer).unwrap();
+    let asked = source.asked.lock();
+    assert_ne!(asked[0], asked[1]);
+}
+
+/// With thousands of partitions, more syncs would let the leader's journal outrun each copy.
+#[test]
+fn a_copy_syncs_only_batches_in_the_stage_and_leaves_the_rest_to_its_checkpoint() {
+    let (mut leader, mut follower) = behind();
+    let before = follower.disk.mutations();
+    take_state(&mut leader, &mut follower);
+    let syncs = follower.disk.operations().into_iter().filter(|it| it.number > before && it.kind == "sync");
+    let mut paths: Vec<String> = syncs.map(|it| it.path).filter(|path| !path.contains("manifest")).collect();
+    assert!(!paths.iter().any(|path| path.contains("index@")), "{paths:?}");
+    paths.sort();
+    assert!(paths.len() > 6 && paths.windows(2).all(|pair| pair[0] != pair[1]), "{paths:?}");
+}
+
+#[test]
 fn a_state_that_lacks_records_of_the_follower_is_not_fetched() {
     for records_of_next_term in [0, 40] {
         let (mut leader, mut follower) = (Bench::new(), Bench::new());
@@ -251,7 +285,7 @@ fn a_state_larger_than_the_free_disk_space_is_not_fetched() {
     let before = follower.disk.mutations();
     let reason = fetch_until(&leader, &follower, &offer, u64::MAX).err().unwrap();
     assert_eq!(reason.kind(), std::io::ErrorKind::StorageFull);
-    assert!(reason.to_string().contains("1 MiB on the disk, with a reserve, but only 0 MiB"), "{reason}");
+    assert!(reason.to_string().contains("1 MiB are needed on the disk, with a reserve, but only 0 MiB"), "{reason}");
     assert_eq!(follower.disk.mutations(), before);
     follower.disk.set_capacity(None);
     take_state(&mut leader, &mut follower);
