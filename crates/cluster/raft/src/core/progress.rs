@@ -2,6 +2,7 @@
 //! replicas and the leader's lease depend on it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use journal::EntryId;
@@ -52,8 +53,9 @@ struct FollowerProgress {
 }
 
 impl Progress {
-    /// Notes the progress of all followers. `end` is the index after the leader's last entry.
-    pub(super) fn note(&mut self, term: u64, now: Instant, end: u64, followers: &[Follower]) {
+    /// Notes the progress of all followers. `log` has the indexes of the leader's entries.
+    pub(super) fn note(&mut self, term: u64, now: Instant, log: Range<u64>, followers: &[Follower]) {
+        let end = log.end;
         self.begin(term);
         let members: BTreeSet<MemberId> = followers.iter().map(|follower| follower.member).collect();
         self.followers.retain(|member, _| members.contains(member));
@@ -65,6 +67,9 @@ impl Progress {
                 // for as long as nothing is written.
                 reached.caught_up = reached.caught_up.max(follower.heard);
                 reached.mark = None;
+            } else if has < log.start {
+                // It must copy the state. However recently it was in sync, it is again only when it has what follows.
+                (reached.caught_up, reached.mark) = (None, None);
             } else if let Some((marked, _)) = reached.mark.filter(|(_, marked_end)| has >= *marked_end) {
                 reached.caught_up = reached.caught_up.max(Some(marked));
                 reached.mark = Some((now, end));
@@ -138,17 +143,30 @@ mod tests {
         let start = Instant::now();
         let at = |second| start + Duration::from_secs(second);
         let mut progress = Progress::default();
-        progress.note(1, at(0), 10, &[follower(0, at(0))]);
+        progress.note(1, at(0), 0..10, &[follower(0, at(0))]);
         assert_eq!(caught_up(&progress, 1), None);
-        progress.note(1, at(1), 20, &[follower(9, at(1))]);
+        progress.note(1, at(1), 0..20, &[follower(9, at(1))]);
         assert_eq!(caught_up(&progress, 1), None);
-        progress.note(1, at(2), 30, &[follower(10, at(2))]);
+        progress.note(1, at(2), 0..30, &[follower(10, at(2))]);
         assert_eq!(caught_up(&progress, 1), Some(at(0)));
-        progress.note(1, at(3), 40, &[follower(30, at(3))]);
+        progress.note(1, at(3), 0..40, &[follower(30, at(3))]);
         assert_eq!(caught_up(&progress, 1), Some(at(2)));
-        progress.note(1, at(4), 40, &[follower(40, at(4))]);
+        progress.note(1, at(4), 0..40, &[follower(40, at(4))]);
         assert_eq!(caught_up(&progress, 1), Some(at(4)));
         assert_eq!(caught_up(&progress, 2), None, "of another term");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_that_needs_the_state_is_caught_up_only_with_the_entries_after_it() {
+        let start = Instant::now();
+        let at = |second| start + Duration::from_secs(second);
+        let mut progress = Progress::default();
+        let steps = [(0..10, 10), (0..20, 10), (15..30, 10), (25..40, 22), (25..50, 45), (25..60, 50)];
+        let seen = (0..).zip(steps).map(|(second, (log, has))| {
+            progress.note(1, at(second), log, &[follower(has, at(second))]);
+            caught_up(&progress, 1)
+        });
+        assert_eq!(Vec::from_iter(seen), [Some(0), Some(0), None, None, None, Some(4)].map(|second| second.map(at)));
     }
 
     #[tokio::test(start_paused = true)]
@@ -156,7 +174,7 @@ mod tests {
         let start = Instant::now();
         let mut progress = Progress::default();
         for second in 0..5 {
-            progress.note(1, start + Duration::from_secs(second), 10, &[follower(10, start)]);
+            progress.note(1, start + Duration::from_secs(second), 0..10, &[follower(10, start)]);
         }
         assert_eq!(caught_up(&progress, 1), Some(start));
     }

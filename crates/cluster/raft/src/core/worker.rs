@@ -330,6 +330,6 @@ impl Watcher<'_> {
         let term = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         let (followers, end) = followers(&self.raft, &self.shared);
         self.shared.note_needed(&followers, end);
-        self.shared.progress.lock().note(term, Instant::now(), end, &followers);
+        self.shared.progress.lock().note(term, Instant::now(), self.shared.purged()..end, &followers);
     }
 }
