@@ -149,9 +149,7 @@ impl Scrub<'_> {
                 self.save().await;
             }
             let Searched { next, corruption } = self.search_segment(id, offset).await?;
-            if let Some(LogError::Io { source, .. }) = &corruption
-                && disk::is_out_of_descriptors(source)
-            {
+            if corruption.as_ref().is_some_and(LogError::is_out_of_descriptors) {
                 self.pause(CHECK_INTERVAL).await?;
                 continue;
             }

@@ -104,6 +104,11 @@ impl LogError {
         }
     }
 
+    /// Returns true if a file could not be opened because too many are open. That says nothing about the file.
+    pub fn is_out_of_descriptors(&self) -> bool {
+        matches!(self, LogError::Io { source, .. } if disk::is_out_of_descriptors(source))
+    }
+
     /// Returns true if the disk is full. The caller may return a retriable error and try again later.
     pub fn is_disk_full(&self) -> bool {
         use io::ErrorKind::{QuotaExceeded, StorageFull};

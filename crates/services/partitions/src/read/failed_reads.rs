@@ -21,7 +21,11 @@ const MAX_AGE: Duration = Duration::from_secs(60);
 impl Partitions {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
     pub fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
-        if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
+        if reason.is_out_of_descriptors() {
+            if self.record_warnings.allows_once("no descriptor".to_owned()) {
+                tracing::error!(%reason, "a read failed: raise the hard limit of open files (ulimit -Hn, LimitNOFILE=)");
+            }
+        } else if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
             let corrupt_from = reason.corrupt_from().unwrap_or(offset);
             self.report_unreadable(partition.id, offset, corrupt_from, &reason.to_string());
         }

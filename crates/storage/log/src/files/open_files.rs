@@ -14,9 +14,9 @@ use crate::tiering::{RemoteBlocks, RemoteFile};
 use crate::write::write_back::WriteBack;
 use crate::write::write_buffer::BufferMemory;
 
-/// The number of unsynced segments that are rechecked each time a segment is opened, to find those that a checkpoint
-/// has synced since. Each open adds about one unsynced segment, so checking two makes the queue shrink.
-const UNSYNCED_PER_OPEN: usize = 2;
+/// The number of busy segments that are rechecked each time a segment is opened, to find those that were synced or sent
+/// since. Each open adds about one busy segment, so checking two makes the queue shrink.
+const BUSY_PER_OPEN: usize = 2;
 
 /// The maximum number of offset indexes that stay open. A reader of another index opens it for each look-up.
 const MAX_OPEN_INDEXES: usize = 256;
@@ -37,6 +37,9 @@ pub(crate) type IndexSlot = Arc<()>;
 /// A segment with unsynced bytes stays open until a checkpoint has synced it. If no other segment can be closed, the
 /// unsynced segment is synced and then closed. The reason: Linux reports a failed write-back only to the handles that
 /// were open at the time. After reopening the file, the next fsync could succeed although bytes are lost.
+///
+/// A segment that is part of a response stays open too, since the response keeps its descriptor. The segment that takes the
+/// last place gives its readers copies, so a response with any number of partitions needs no more descriptors.
 pub(crate) struct OpenFiles {
     disk: Arc<dyn Disk>,
     capacity: usize,
@@ -54,8 +57,8 @@ pub(crate) struct OpenFiles {
 struct OpenSegments {
     /// The segments in the order of the clock.
     ring: VecDeque<Arc<OpenSegment>>,
-    /// The segments that the clock algorithm selected for closing, but that stay open because they have unsynced bytes.
-    unsynced: VecDeque<Arc<OpenSegment>>,
+    /// The segments that the clock algorithm selected for closing, but that stay open because they are [busy](OpenSegment::is_busy).
+    busy: VecDeque<Arc<OpenSegment>>,
 }
 
 impl OpenFiles {
@@ -141,26 +144,32 @@ impl OpenFiles {
 
 impl OpenSegments {
     fn len(&self) -> usize {
-        self.ring.len() + self.unsynced.len()
+        self.ring.len() + self.busy.len()
     }
 
     /// Adds a segment, and returns the segments to close.
     fn insert(&mut self, segment: Arc<OpenSegment>, capacity: usize) -> Vec<Arc<OpenSegment>> {
-        for _ in 0..UNSYNCED_PER_OPEN.min(self.unsynced.len()) {
-            let Some(oldest) = self.unsynced.pop_front() else { break };
-            // The front of the ring is closed first. A synced segment goes there, since the clock has already passed it.
-            if oldest.is_unsynced() { self.unsynced.push_back(oldest) } else { self.ring.push_front(oldest) }
+        for _ in 0..BUSY_PER_OPEN.min(self.busy.len()) {
+            let Some(oldest) = self.busy.pop_front() else { break };
+            // The front of the ring is closed first. A free segment goes there, since the clock has already passed it.
+            if oldest.is_busy() { self.busy.push_back(oldest) } else { self.ring.push_front(oldest) }
         }
         let mut evicted = Vec::new();
         while self.len() >= capacity {
             match self.ring.pop_front() {
                 Some(oldest) if oldest.take_used() => self.ring.push_back(oldest),
-                Some(oldest) if oldest.is_unsynced() => self.unsynced.push_back(oldest),
+                Some(oldest) if oldest.is_busy() => self.busy.push_back(oldest),
                 Some(oldest) => evicted.push(oldest),
-                // Only unsynced segments are left. Producers write to partitions in turn, so the oldest is needed next.
+                // Only busy segments are left. Producers write to partitions in turn, so the oldest is needed next.
                 // Closing that one would make every append wait for a sync.
-                None => evicted.extend(self.unsynced.pop_back()),
+                None => {
+                    let newest = self.busy.iter().rposition(|it| !it.is_being_sent()).unwrap_or(0);
+                    evicted.extend(self.busy.remove(newest));
+                }
             }
+        }
+        if self.ring.is_empty() && !self.busy.is_empty() {
+            segment.give_only_copies();
         }
         self.ring.push_back(segment);
         evicted
@@ -168,7 +177,7 @@ impl OpenSegments {
 
     fn remove_where(&mut self, is_meant: impl Fn(&OpenSegment) -> bool) -> Vec<Arc<OpenSegment>> {
         let mut taken = Vec::new();
-        for segments in [&mut self.ring, &mut self.unsynced] {
+        for segments in [&mut self.ring, &mut self.busy] {
             segments.retain(|segment| {
                 let stays = !is_meant(segment);
                 if !stays {

@@ -29,6 +29,8 @@ pub(crate) struct OpenSegment {
     /// The offset index and the time index of a segment in the bucket.
     remote_indexes: Option<[Arc<dyn File>; 2]>,
     map: Mutex<Option<Mapping>>,
+    /// True if readers get copies, so that the segment can be closed at any time.
+    copies: AtomicBool,
     /// True if the segment was used since `OpenFiles` last considered it for eviction.
     used: AtomicBool,
     /// True if batches were written through this handle, and not synced since.
@@ -54,6 +56,7 @@ impl OpenSegment {
             offset_index: Mutex::new(None),
             remote_indexes: None,
             map: Mutex::new(None),
+            copies: AtomicBool::new(false),
             used: AtomicBool::new(true),
             unsynced: AtomicBool::new(false),
             sync_failed,
@@ -110,7 +113,21 @@ impl OpenSegment {
         self.unsynced.store(false, Ordering::Release);
     }
 
-    pub(crate) fn is_unsynced(&self) -> bool {
+    /// Returns true if closing the segment would wait for a sync, or would free no descriptor because a response has its map.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.is_unsynced() || self.is_being_sent()
+    }
+
+    pub(crate) fn is_being_sent(&self) -> bool {
+        self.map.lock().as_ref().is_some_and(|mapping| Arc::strong_count(&mapping.map) > 1)
+    }
+
+    /// Makes [`slice`](Self::slice) return copies.
+    pub(crate) fn give_only_copies(&self) {
+        self.copies.store(true, Ordering::Relaxed);
+    }
+
+    fn is_unsynced(&self) -> bool {
         self.unsynced.load(Ordering::Acquire)
     }
 
@@ -149,7 +166,8 @@ impl OpenSegment {
         if cold {
             read_into_cache(&*self.log, &*map, &range)?;
         }
-        map.slice(range)
+        let chunk = map.slice(range)?;
+        if self.copies.load(Ordering::Relaxed) { chunk.read().map(Chunk::from) } else { Ok(chunk) }
     }
 
     /// Returns the position of the first batch that ends at or after `offset`, if an earlier read has

@@ -186,6 +186,23 @@ fn a_read_of_a_file_that_was_truncated_under_its_map_ends_before_the_lost_batche
     assert!(log.read(lost, 1 << 20, true).unwrap_err().is_corruption());
 }
 
+#[test]
+fn a_response_with_many_partitions_keeps_no_more_files_open_than_the_cache() {
+    let dir = tempfile::tempdir().unwrap();
+    let cache = FileCache::with_buffer_memory(std::sync::Arc::new(disk::RealDisk::DURABLE), 5, 0);
+    let log = |index: i32| PartitionLog::create(cache.clone(), dir.path().join(index.to_string()), small(), 0);
+    let logs: Vec<_> = (0..40).map(log).map(|log| (fill(&log, 1, 100), log)).collect();
+    let range = ReadRange { from: 0, to: i64::MAX, max_bytes: 1 << 20, min_one_batch: true, may_wait: true };
+    // The first response is of unsynced segments.
+    for _ in 0..2 {
+        let response: Vec<_> = logs.iter().map(|(_, log)| log.fetch(&range).unwrap()).collect();
+        assert!(response.iter().zip(&logs).all(|(fetched, (batches, _))| bytes_of(fetched) == batches[0]));
+        let files = response.iter().flat_map(|it| &it.chunks).filter(|chunk| chunk.in_memory().is_none()).count();
+        assert!(files <= 6, "{files}");
+        logs.iter().for_each(|(_, log)| log.begin_checkpoint().1.run().unwrap());
+    }
+}
+
 fn bytes_of(fetched: &crate::Fetched) -> Vec<u8> {
     fetched.chunks.iter().flat_map(|chunk| chunk.read().unwrap()).collect()
 }
