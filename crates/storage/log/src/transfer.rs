@@ -31,6 +31,9 @@ use stage::StagedFiles;
 /// The maximum number of bytes in one response.
 pub const PIECE_BYTES: usize = 128 * 1024;
 
+/// The unit in which most file systems allocate space.
+const BLOCK_BYTES: u64 = 4096;
+
 /// A range of bytes in a file of a segment. The file's name is the one on the replica that has the file.
 ///
 /// Brokers send this to each other, also between versions. So no field may be renamed or change its meaning.
@@ -319,7 +322,7 @@ impl IncomingFile {
 pub struct CopySize {
     /// The bytes of the batches to fetch.
     pub missing_bytes: u64,
-    /// The bytes that the copy needs on the disk. The missing end of a segment counts twice, as in
+    /// The bytes that the copy needs on the disk, with indexes and directories. The missing end of a segment counts twice, as in
     /// [`Transfer::room_bytes`].
     pub disk_bytes: u64,
 }
@@ -327,12 +330,17 @@ pub struct CopySize {
 impl CopySize {
     /// Adds a copy of the log `theirs`. `ours` is this replica's log.
     pub fn add(&mut self, ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<(), LogError> {
+        let mut directories = 0;
         for plan in plans_from(ours, theirs)? {
             let Some((position, _)) = plan.missing.start_in(&plan.theirs) else { continue };
             let bytes = plan.theirs.log_bytes - position;
             self.missing_bytes += bytes;
-            self.disk_bytes += if matches!(plan.missing, MissingPart::End(..)) { 2 * bytes } else { bytes };
+            let [offsets, times] = Kind::INDEXES.map(|kind| plan.theirs.bytes_of(kind));
+            self.disk_bytes += [bytes, offsets, times].map(|it| it.next_multiple_of(BLOCK_BYTES)).iter().sum::<u64>();
+            self.disk_bytes += if matches!(plan.missing, MissingPart::End(..)) { bytes } else { 0 };
+            directories = if ours.is_some() { 1 } else { 2 }; // in the stage, and the log's own
         }
+        self.disk_bytes += directories * BLOCK_BYTES;
         Ok(())
     }
 }

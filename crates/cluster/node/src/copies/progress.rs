@@ -104,7 +104,7 @@ impl RunningCopies {
             |it: &Failures| it.cause == cause && it.are_lasting() && it.last.elapsed() < REPORT_FAILURE_FOR;
         let current: Vec<_> = failures.iter().filter(|(_, it)| is_current(it)).collect();
         // The shards share the disk, so only their total tells how much it lacks.
-        if let Some(mut total) = current.iter().find_map(|(_, it)| it.space) {
+        if let Some(mut total) = current.iter().filter_map(|(_, it)| it.space).max_by_key(|it| it.kept) {
             total.needed = current.iter().filter_map(|(_, it)| it.space).map(|it| it.needed).sum();
             return Some(total.to_string());
         }
@@ -140,7 +140,8 @@ impl Node {
         let hint = if copies.iter().any(|copy| copy.is_urgent) {
             "keep it running: a majority needs its replicas, so it copies them without a rate limit".to_owned()
         } else {
-            let rate = self.config().catch_up_max_bytes_per_second() >> 20;
+            let rate =
+                (self.config().catch_up_max_bytes_per_second() as f64 / f64::from(1 << 20) * 10.0).round() / 10.0;
             format!(
                 "it copies up to {rate} MiB per second, which must be more than is written; to change that, run \
                  `tidelog config set broker all catch.up.max.bytes.per.second=N`"

@@ -253,11 +253,16 @@ impl Fetch<'_> {
         while let Some(piece) = transfer.next() {
             let bytes = self.request(Part::File { replica: replica.clone(), piece }).await?;
             let (partition, offset) = (replica.id, transfer.next_offset());
-            // The piece's checksum was correct, so any corruption is in the leader's log. The leader can repair it.
-            let taken = self.blocking(move |_| match (transfer.take(&bytes), offset) {
-                (Ok(()), _) => Ok(transfer),
-                (Err(err), Some(offset)) if err.is_corruption() => Err(CorruptAtSource::at(partition, offset, &err)),
-                (Err(err), _) => Err(io_error(err)),
+            let taken = self.blocking(move |here| {
+                here.check_space(transfer.room_bytes(), true)?; // other transfers take space too
+                // The piece's checksum was correct, so any corruption is in the leader's log. The leader can repair it.
+                match (transfer.take(&bytes), offset) {
+                    (Ok(()), _) => Ok(transfer),
+                    (Err(err), Some(offset)) if err.is_corruption() => {
+                        Err(CorruptAtSource::at(partition, offset, &err))
+                    }
+                    (Err(err), _) => Err(io_error(err)),
+                }
             });
             transfer = taken.await?;
         }
@@ -344,10 +349,7 @@ impl LocalShard {
     fn begin(&self, replica: &Replica, theirs: &LogDescription, pin: PinId) -> io::Result<Transfer> {
         let ours = replica.find(&self.view);
         let log = ours.as_ref().map(|partition| &partition.log);
-        let transfer = Transfer::begin(self.disk.clone(), log, theirs, &self.stage.fetching(replica), &pin.tag());
-        let transfer = transfer.map_err(io_error)?;
-        self.check_space(transfer.room_bytes(), true)?;
-        Ok(transfer)
+        Transfer::begin(self.disk.clone(), log, theirs, &self.stage.fetching(replica), &pin.tag()).map_err(io_error)
     }
 }
 
