@@ -90,3 +90,12 @@ fn a_removed_partition_directory_is_reported() {
     fs::remove_dir_all(broker.data_dir().join("topics/kept")).unwrap();
     broker.process().wait_for_lines("was removed; stop the broker and put it back", 1, LIMIT).unwrap();
 }
+
+#[test]
+fn a_partition_directory_that_is_missing_at_the_start_is_reported() {
+    let (mut broker, _) = start(Broker::launch());
+    broker.stop().unwrap();
+    fs::remove_dir_all(broker.data_dir().join("topics/kept")).unwrap();
+    broker.restart().unwrap();
+    broker.process().wait_for_lines("was removed; stop the broker and put it back", 1, LIMIT).unwrap();
+}

@@ -96,7 +96,8 @@ impl PartitionLog {
     pub fn has_lost_dir(&self) -> bool {
         let has_files = || {
             let state = self.shared.state();
-            state.has_dir && state.segments.last().is_some_and(|segment| segment.info.object.is_none())
+            let is_written = state.has_dir || state.active_in_files().is_some_and(|it| it.info.log_bytes > 0);
+            is_written && state.segments.last().is_some_and(|segment| segment.info.object.is_none())
         };
         has_files() && matches!(self.shared.files.disk().exists(self.dir()), Ok(false)) && has_files()
     }

@@ -156,8 +156,7 @@ impl SyncJob {
 
     fn sync(&self) -> Result<(), LogError> {
         self.shared.write_buffer(&self.shared.write_lock(), Cause::Batches).map_err(|error| match error {
-            // Something else has removed the file. Only a replay of the journal can write it again.
-            LogError::Corrupt { path, .. } => LogError::sync(&path)(ErrorKind::NotFound.into()),
+            LogError::Corrupt { path, .. } => removed(&path),
             error => error,
         })?;
         self.shared.remove_leftovers();
@@ -168,8 +167,7 @@ impl SyncJob {
                 Ok(file) => file.sync_data().map_err(LogError::sync(&path))?,
                 // The segment was dropped or compacted, and its files are already removed.
                 Err(error) if error.kind() == ErrorKind::NotFound && self.shared.is_gone(*name) => {}
-                // Something else has removed the file. Only a replay of the journal can write it again.
-                Err(error) if error.kind() == ErrorKind::NotFound => return Err(LogError::sync(&path)(error)),
+                Err(error) if error.kind() == ErrorKind::NotFound => return Err(removed(&path)),
                 Err(error) => return Err(LogError::io(&path)(error)),
             }
         }
@@ -195,6 +193,12 @@ impl SyncJob {
             _ => files.disk().open(&path, Open::Write),
         }
     }
+}
+
+/// Returns the error for a file that something else has removed. Only a replay of the journal can write its new records again.
+fn removed(path: &Path) -> LogError {
+    let reason = "the file was removed, and must be put back unless you delete its topic";
+    LogError::sync(path)(io::Error::new(ErrorKind::NotFound, reason))
 }
 
 impl Drop for SyncJob {
