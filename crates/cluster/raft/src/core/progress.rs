@@ -68,7 +68,7 @@ impl Progress {
                 reached.caught_up = reached.caught_up.max(follower.heard);
                 reached.mark = None;
             } else if has < log.start {
-                // It must copy the state. However recently it was in sync, it is again only when it has what follows.
+                // It must copy the state, and is out of sync until it also has the entries after that.
                 (reached.caught_up, reached.mark) = (None, None);
             } else if let Some((marked, _)) = reached.mark.filter(|(_, marked_end)| has >= *marked_end) {
                 reached.caught_up = reached.caught_up.max(Some(marked));
