@@ -64,9 +64,14 @@ impl Peer {
     /// Sends entries, or a heartbeat without entries. A member that accepts the append votes for no other candidate for
     /// one lease period, counted from when the append was sent. So the send time is recorded here. openraft's own
     /// record is unsuitable: it also credits a response to later appends that end with the same entry.
-    pub(super) async fn append(&self, append: Append) -> Result<Appended, RPCError<Types>> {
+    pub(super) async fn append(&self, mut append: Append) -> Result<Appended, RPCError<Types>> {
         let (term, sent) = (append.term_vote.term, Moment::now(&*self.shared.clock));
         let last = append.entries.last().map(|entry| entry.id).or(append.previous);
+        // openraft sends only commits of this member's own terms. A follower with a full disk would take all older entries
+        // for uncommitted ones, and store them.
+        if append.committed.is_none_or(|id| id.term < term) {
+            append.committed = append.committed.max(self.shared.log.state().committed);
+        }
         let committed = append.committed;
         let appended = self.call(Request::Append(append), messages::appended).await?;
         if let Appended::UpTo(stored) = appended

@@ -272,6 +272,22 @@ async fn a_follower_stops_when_a_later_leader_lacks_the_entries_of_its_snapshot(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_full_member_gets_the_state_of_a_new_leader_instead_of_its_committed_entries() {
+    let mut cluster = Cluster::retaining(1, 3, PLENTY).await;
+    let (leader, _) = cluster.leader().await;
+    let full = leader % 3 + 1;
+    let disk = cluster.cut_power(full, 1).await;
+    cluster.brokers[&leader].write(0..50).await;
+    cluster.applied_everywhere(50).await;
+    cluster.cut_power(leader, 1).await;
+    cluster.board.full.lock().insert(full);
+    cluster.start_broker(full, &disk).await;
+    assert_all_have(&cluster, 50).await;
+    assert_eq!(installed(&cluster, full), 1);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_needs_a_snapshot_gets_no_leadership() {
     let (mut cluster, leader, away, disk) = one_behind(1).await;
     let before = cluster.leader().await;

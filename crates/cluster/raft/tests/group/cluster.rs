@@ -49,6 +49,8 @@ pub(crate) struct Switchboard {
     delay: Mutex<Duration>,
     /// The extra delay of each member's answers.
     late: Mutex<BTreeMap<i32, Duration>>,
+    /// The brokers that have space only for entries that are not committed yet.
+    pub(crate) full: Mutex<BTreeSet<i32>>,
 }
 
 /// The maximum number of appends and bytes that were in flight at once.
@@ -104,6 +106,10 @@ impl std::fmt::Debug for MemberTransport {
 
 /// Copies the offered state of another member, in two steps.
 impl CatchUp for MemberTransport {
+    fn has_space(&self, _: RaftGroupId, _: usize, are_committed: bool) -> bool {
+        !are_committed || !self.0.full.lock().contains(&self.1.broker)
+    }
+
     fn fetch(&self, _: RaftGroupId, from: MemberId, _: u64, offer: Bytes) -> Fetching {
         let MemberTransport(board, me, disk) = self;
         let (board, me, disk) = (board.clone(), me.broker, disk.clone());
