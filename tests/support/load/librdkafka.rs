@@ -23,7 +23,7 @@ pub(super) struct Librdkafka {
     producing: Arc<AtomicBool>,
     consuming: Arc<AtomicBool>,
     producer: Option<JoinHandle<()>>,
-    consumers: Vec<JoinHandle<()>>,
+    consumers: Vec<JoinHandle<BaseConsumer<Reposition>>>,
 }
 
 impl Librdkafka {
@@ -33,7 +33,10 @@ impl Librdkafka {
         let consumers = ["consumer-1", "consumer-2"].map(|name| {
             let consumer = group_member(address, &group, name, shared);
             let (shared, consuming) = (Arc::clone(shared), Arc::clone(&consuming));
-            std::thread::spawn(move || consume(&consumer, name, &shared, &consuming))
+            std::thread::spawn(move || {
+                consume(&consumer, name, &shared, &consuming);
+                consumer
+            })
         });
         let producer = idempotent_producer(address, shared);
         let (of_producer, goes_on) = (Arc::clone(shared), Arc::clone(&producing));
@@ -52,7 +55,9 @@ impl Clients for Librdkafka {
     fn stop(self: Box<Self>) {
         self.consuming.store(false, Ordering::Relaxed);
         for consumer in self.consumers {
-            consumer.join().expect("a consumer's thread fails only with the test");
+            let consumer = consumer.join().expect("a consumer's thread fails only with the test");
+            // A close during a rebalance may never return (librdkafka's issue 4884).
+            std::thread::spawn(|| drop(consumer));
         }
     }
 }
