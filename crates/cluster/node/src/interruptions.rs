@@ -34,6 +34,8 @@ pub(crate) async fn run(node: Arc<Node>) {
     let learn = async {
         loop {
             let epoch = node.renew_lease();
+            let is_readable = node.config().reads_from_followers() && node.is_informed();
+            node.links.has_readable_followers.store(is_readable, Ordering::Relaxed);
             if !node.lease.is_confirmed(ISOLATED_AFTER) {
                 tokio::select! {
                     biased;

@@ -106,7 +106,6 @@ impl Node {
         let memory = Memory::new(&config, &env);
         memory.log(&config);
         links.set_lag_ms(config.replica_lag_time_max_ms());
-        links.set_has_readable_followers(config.reads_from_followers());
         let (journal, recovery) = Journal::open(
             env.disk.clone(),
             &journal_folder,
@@ -133,7 +132,7 @@ impl Node {
             files.set_bucket(bucket.clone(), memory.bucket_cache_bytes);
         }
         let disk_space = DiskSpace::new(env.disk.clone(), dir.clone(), sizes.reserve_bytes, sizes.max_journal_bytes());
-        disk_space.measure(&journal);
+        disk_space.measure(&journal, &files);
         let node = Arc::new(Node {
             topics: Topics::new(settings.clone()),
             shards: links.shards().clone(),

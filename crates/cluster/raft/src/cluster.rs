@@ -120,7 +120,8 @@ impl<S: StateMachine> Group<S> {
 
     /// Tells this member that a broker's process is dead. If that process led this group, this member stands for
     /// election at once, without waiting for the leader's lease to end. `incarnation` names the dead process
-    /// ([`Config::incarnation`](crate::Config::incarnation)).
+    /// ([`Config::incarnation`](crate::Config::incarnation)). If it followed, its broker no longer
+    /// [keeps up](Follower::keeps_up) until the next process has caught up.
     ///
     /// Never call this for a process that is alive but unreachable. That process could continue serving reads for the
     /// rest of its lease while another member leads.

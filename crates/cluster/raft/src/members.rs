@@ -1,6 +1,7 @@
 //! The members of a Raft group, and the progress of their logs.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use journal::EntryId;
 use tokio::time::Instant;
@@ -76,4 +77,20 @@ pub struct Follower {
     pub caught_up: Option<Instant>,
     /// The time at which the leader sent the latest message that the member answered. Leases count from it.
     pub heard: Option<Instant>,
+    /// The time at which the leader last learned that a process of the member's broker is dead.
+    pub(crate) died: Option<Instant>,
+    /// The index after the last entry of the latest state that the leader has offered to the member.
+    pub(crate) offered_end: Option<u64>,
+}
+
+impl Follower {
+    /// Returns true if the member's current process has had all of the leader's entries within this time.
+    pub fn keeps_up(&self, within: Duration) -> bool {
+        self.caught_up > self.died && self.caught_up.is_some_and(|at| at.elapsed() <= within)
+    }
+
+    /// Returns the index of the first entry that the member needs.
+    pub(crate) fn needed_from(&self) -> u64 {
+        EntryId::index_after(self.matched).max(self.offered_end.unwrap_or(0))
+    }
 }

@@ -50,6 +50,12 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
     fn has_space(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> bool {
         true
     }
+
+    /// Returns the bytes that this leader may retain for a member that is catching up, in addition to
+    /// [`Config::max_retained_bytes`](crate::Config::max_retained_bytes). Must not block.
+    fn extra_retained_bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// A deterministic state machine: replicas that applied the same entries have the same state.

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use disk::Disk;
 use journal::Journal;
+use log::FileCache;
 use model::Mutex;
 use tokio::sync::Notify;
 
@@ -72,9 +73,14 @@ impl DiskSpace {
         self.reserve_bytes / if may_use_reserve { 4 } else { 1 }
     }
 
+    /// Returns the free bytes that no admitted write needs.
+    pub fn free_bytes(&self) -> u64 {
+        self.free_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns true if less than half of the reserve is free. The rest is for deletions.
     pub fn is_exhausted(&self) -> bool {
-        self.free_bytes.load(Ordering::Relaxed) < self.reserve_bytes / 2
+        self.free_bytes() < self.reserve_bytes / 2
     }
 
     /// Returns true if the journal is so large that no write is admitted.
@@ -118,15 +124,16 @@ impl DiskSpace {
 
     /// Returns true if the disk is full, or new records may use less space than the reserve has.
     pub fn is_low(&self) -> bool {
-        self.is_full() || self.free_bytes.load(Ordering::Relaxed) / 2 < self.reserve_bytes
+        self.is_full() || self.free_bytes() / 2 < self.reserve_bytes
     }
 
-    /// Measures the free space on the disk, and returns it.
-    pub fn measure(&self, journal: &Journal) -> Option<u64> {
+    /// Measures the free space on the disk, and returns it. The space for the batches that `files` buffers is not admitted again.
+    pub fn measure(&self, journal: &Journal, files: &FileCache) -> Option<u64> {
+        let buffered_bytes = files.buffered_bytes(); // first, so that a buffer that is being written is not missed
         match self.disk.available_bytes(&self.dir) {
             Ok(available) => {
                 *self.journal_error.lock() = journal.file_error();
-                self.set_available(available, journal.out_of_space());
+                self.set_available(available.saturating_sub(buffered_bytes), journal.out_of_space());
                 Some(available)
             }
             Err(err) => {

@@ -24,7 +24,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
             (true, None) => tracing::info!("the disk responds again"),
             _ => {}
         }
-        if let Some(available_bytes) = service.disk_space.measure(&service.journal) {
+        if let Some(available_bytes) = service.disk_space.measure(&service.journal, &service.files) {
             service.counters.disk.note(available_bytes);
         }
     }

@@ -35,6 +35,8 @@ pub(crate) struct GroupLogState {
     last_step: u64,
     /// The state in the files.
     pub(crate) written: WrittenState,
+    /// See [`GroupLog::set_live_from`](crate::GroupLog::set_live_from).
+    pub(crate) live_from: u64,
     /// The corruption that recovery found in the group. While this is set, the group rejects requests.
     pub(crate) corruption: Option<GroupCorruption>,
 }
@@ -73,8 +75,13 @@ impl Group {
     /// Returns the position of the oldest write that is needed: the one with the oldest entry that is not purged. A
     /// corrupt group needs all its writes, so that nothing is missing if its bytes are restored.
     pub(crate) fn oldest_needed_write(&self) -> Option<Position> {
+        self.state.lock().first_write_from(0)
+    }
+
+    /// Returns the same, and the position of the oldest write that counts as live.
+    pub(crate) fn oldest_writes(&self) -> [Option<Position>; 2] {
         let state = self.state.lock();
-        state.corruption.as_ref().map(|corruption| corruption.start).or_else(|| state.written.write_positions.oldest())
+        [0, state.live_from].map(|index| state.first_write_from(index))
     }
 }
 
@@ -88,7 +95,15 @@ impl GroupLogState {
             purged: written.purged,
             last: last.or(written.purged),
         };
-        GroupLogState { latest, terms, recent: RecentEntries::default(), last_step: 0, written, corruption }
+        GroupLogState {
+            latest,
+            terms,
+            recent: RecentEntries::default(),
+            last_step: 0,
+            written,
+            live_from: 0,
+            corruption,
+        }
     }
 
     /// Reserves `count` step numbers, and returns the first.
@@ -157,6 +172,7 @@ impl GroupLogState {
         self.latest = GroupState::default();
         self.terms = Terms::new();
         self.recent.truncate(0);
+        self.live_from = 0;
     }
 
     /// Returns the id of an entry that is in the log, or of the last purged entry.
@@ -189,6 +205,12 @@ impl GroupLogState {
 
     pub(crate) fn is_recent(&self, index: u64) -> bool {
         self.recent.first().is_some_and(|first| first <= index)
+    }
+
+    /// Returns the position of the first write that the entries from an index on need.
+    fn first_write_from(&self, index: u64) -> Option<Position> {
+        let of_entry = || self.written.write_positions.nearest(index).filter(|_| index < self.written.next);
+        self.corruption.as_ref().map(|corruption| corruption.start).or_else(of_entry)
     }
 
     fn first(&self) -> u64 {

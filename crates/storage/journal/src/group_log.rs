@@ -185,6 +185,12 @@ impl GroupLog {
         self.group.state.lock().written.first_from((generation + 1).saturating_sub(files))
     }
 
+    /// Stops counting the entries before an index as [live](crate::Journal::live_bytes), until the journal is opened again.
+    /// The caller must bound their size.
+    pub fn set_live_from(&self, index: u64) {
+        self.group.state.lock().live_from = index;
+    }
+
     /// Returns the id of the entry at an index, if the entry is in the log or was the last one purged.
     pub fn entry_id(&self, index: u64) -> Option<EntryId> {
         self.group.state.lock().entry_id(index)

@@ -99,9 +99,9 @@ impl WritePositions {
         self.0.0.clear();
     }
 
-    /// Returns the position of the write that holds the oldest entry.
-    pub(crate) fn oldest(&self) -> Option<Position> {
-        self.0.0.front().map(|run| run.value)
+    /// Returns the position of the write that holds an entry, or else the nearest one.
+    pub(crate) fn nearest(&self, index: u64) -> Option<Position> {
+        self.0.0.get(self.0.position_of(index).unwrap_or(0)).map(|run| run.value)
     }
 
     /// Returns the first index whose write is in a file of this generation or a later one.
@@ -164,6 +164,6 @@ mod tests {
         assert_eq!(positions.writes_from(2, 9), [(1..4, Position(10)), (4..u64::MAX, Position(20))]);
         assert_eq!(positions.writes_from(2, 1), [(1..4, Position(10))]);
         positions.purge(4);
-        assert_eq!(positions.oldest(), Some(Position(20)));
+        assert_eq!(positions.nearest(0), Some(Position(20)));
     }
 }

@@ -106,7 +106,8 @@ impl Journal {
         end.await.unwrap_or_default(); // an error means that the journal had stopped before
     }
 
-    /// Returns the size of the journal from its oldest unpurged entry to its end. A restart reads these bytes.
+    /// Returns the size of the journal from its oldest unpurged entry to its end, without the entries that are
+    /// [excluded](GroupLog::set_live_from). A restart reads these bytes.
     pub fn live_bytes(&self) -> u64 {
         self.handle.shared.counters.live_bytes.load(Ordering::Relaxed)
     }
@@ -128,17 +129,6 @@ impl Journal {
         while self.written_bytes() < total {
             counters.grown.notified().await;
         }
-    }
-
-    /// Returns the group whose entries keep the oldest file from being recycled, or `None` if only the current file is
-    /// needed.
-    pub fn oldest_group(&self) -> Option<RaftGroupId> {
-        let shared = &self.handle.shared;
-        let groups = shared.groups.lock();
-        let oldest_of_each = groups.values().filter_map(|group| Some((group.oldest_needed_write()?, group.id)));
-        let (oldest, group) = oldest_of_each.min()?;
-        let current = shared.counters.generation.load(Ordering::Relaxed);
-        (u64::from(oldest.generation()) < current).then_some(group)
     }
 
     /// Returns true if a write or an fsync has failed. The journal then rejects all requests, and the broker must

@@ -220,16 +220,15 @@ fn a_burst_of_old_files_is_removed_but_for_the_spare_ones() {
             append(&log, index, 3000).await.unwrap();
         }
         assert!(file_names(&disk).len() > 10 && journal.live_bytes() > 200 * 3000);
-        assert_eq!(journal.oldest_group(), Some(A));
         purge(&log, 199).await.unwrap();
         settle().await;
         // The current file, the next file, and two spare files.
-        assert_eq!((file_names(&disk).len(), journal.live_bytes(), journal.oldest_group()), (4, 0, None));
+        assert_eq!((file_names(&disk).len(), journal.live_bytes()), (4, 0));
     });
 }
 
 #[test]
-fn an_idle_group_that_holds_old_files_can_be_told() {
+fn an_idle_group_holds_old_files_also_if_its_entries_are_not_live() {
     in_one_thread(async {
         let disk = new_disk(1);
         let journal = journal_on(&disk);
@@ -237,11 +236,16 @@ fn an_idle_group_that_holds_old_files_can_be_told() {
         for index in 0..100 {
             append(&journal.group(A), index, 3000).await.unwrap();
         }
+        purge(&journal.group(A), 98).await.unwrap();
+        settle().await;
+        let (live, files) = (journal.live_bytes(), file_names(&disk));
+        journal.group(B).set_live_from(1);
         purge(&journal.group(A), 99).await.unwrap();
-        assert_eq!(journal.oldest_group(), Some(B));
-        let live = journal.live_bytes();
+        settle().await;
+        assert!(live > 300_000 && journal.live_bytes() == 0 && file_names(&disk) == files, "{live}");
         purge(&journal.group(B), 0).await.unwrap();
-        assert!(live > 300_000 && journal.live_bytes() == 0, "{live}");
+        settle().await;
+        assert!(file_names(&disk).len() < files.len());
     });
 }
 

@@ -69,8 +69,8 @@ pub struct Links {
     peers: OnceLock<Peers>,
     /// The shard replicas that are running on this broker.
     pub(super) shards: Shards,
-    /// True if consumers may read from followers (`replica.selector.class`).
-    pub(super) has_readable_followers: AtomicBool,
+    /// True if consumers may read from followers (`replica.selector.class`), and this broker serves partitions.
+    pub(crate) has_readable_followers: AtomicBool,
     /// This broker's current report for the others.
     pub(super) gossip: Mutex<Bytes>,
     /// Answers the calls that need a started node.
@@ -204,6 +204,7 @@ impl Links {
     /// Tells all local groups that a broker's process is dead. The groups that it led hold elections immediately. Never
     /// call this for a process that is merely unreachable.
     pub(crate) fn process_died(&self, broker: BrokerId, incarnation: u64) {
+        self.leaders.note_death(broker);
         let groups = self.groups.load();
         groups.values().for_each(|here| drop(model::spawn(here.member.leader_died(broker, incarnation))));
     }
@@ -243,10 +244,6 @@ impl Links {
     pub(crate) fn set_copy_rate(&self, bytes_per_second: u64) {
         self.copy_in.set(bytes_per_second);
         self.copy_out.set(bytes_per_second);
-    }
-
-    pub(crate) fn set_has_readable_followers(&self, has_some: bool) {
-        self.has_readable_followers.store(has_some, Ordering::Relaxed);
     }
 
     pub(crate) fn set_lag_ms(&self, lag_ms: i64) {

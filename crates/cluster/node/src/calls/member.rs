@@ -7,7 +7,7 @@ use controller::Controller;
 use model::BrokerId;
 use peer::BoxFuture;
 use raft::transport::{Reply, Request};
-use raft::{ChangeError, Follower, Group, LogSummary, MemberId, Members, RaftError, StateMachine, Status};
+use raft::{ChangeError, Group, LogSummary, MemberId, Members, RaftError, StateMachine, Status};
 use tokio::sync::watch;
 
 use crate::leadership::report::Report;
@@ -50,8 +50,7 @@ impl<S: StateMachine> Member for Group<S> {
     }
 
     fn keeping_up(&self, within: Duration) -> Vec<MemberId> {
-        let keeps_up = |it: &Follower| it.caught_up.is_some_and(|at| at.elapsed() <= within);
-        self.followers().into_iter().filter(keeps_up).map(|it| it.member).collect()
+        self.followers().into_iter().filter(|it| it.keeps_up(within)).map(|it| it.member).collect()
     }
 
     fn members(&self) -> Members {

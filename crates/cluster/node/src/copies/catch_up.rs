@@ -51,11 +51,16 @@ fn is_urgent(report: Option<&Report>) -> bool {
 pub(crate) struct PeerCatchUp {
     links: Weak<Links>,
     disk_space: Arc<DiskSpace>,
+    extra_retained_bytes: u64,
 }
 
 impl PeerCatchUp {
     pub(crate) fn of(node: &Node) -> Arc<dyn CatchUp> {
-        Arc::new(PeerCatchUp { links: Arc::downgrade(&node.links), disk_space: node.disk_space.clone() })
+        Arc::new(PeerCatchUp {
+            links: Arc::downgrade(&node.links),
+            disk_space: node.disk_space.clone(),
+            extra_retained_bytes: node.sizes.extra_retained_bytes,
+        })
     }
 }
 
@@ -66,6 +71,11 @@ impl CatchUp for PeerCatchUp {
         let is_needed =
             |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
         self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
+    }
+
+    /// Most of the free space is left to the segments.
+    fn extra_retained_bytes(&self) -> u64 {
+        self.extra_retained_bytes.min(self.disk_space.free_bytes() / 4)
     }
 
     fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching {

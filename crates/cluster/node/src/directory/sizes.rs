@@ -22,6 +22,10 @@ const JOURNAL_FILE_SHARE: u64 = 32;
 /// ([`Sizes::max_journal_bytes`]).
 const RETAINED_CHECKPOINTS: u64 = 8;
 
+/// For a member that is catching up, a leader retains this multiple of `journal.checkpoint.bytes` in addition, but at most the
+/// size of the file system divided by [`RESERVE_SHARE`].
+const EXTRA_RETAINED_CHECKPOINTS: u64 = 56;
+
 /// The cap on `journal.burst.bytes`, as a multiple of `journal.checkpoint.bytes`. Like [`RETAINED_CHECKPOINTS`], it must
 /// stay well below the size at which produce requests are rejected.
 const BURST_CHECKPOINTS: u64 = 8;
@@ -50,6 +54,8 @@ pub struct Sizes {
     pub checkpoint_bytes: u64,
     /// The journal bytes that checkpoints retain for lagging members on other brokers.
     pub retained_bytes: u64,
+    /// The further bytes for a member that is catching up. They don't count toward [`Self::max_journal_bytes`].
+    pub extra_retained_bytes: u64,
     /// The new bytes in the journal above which a checkpoint is due even during the [pause](Self::checkpoint_pause).
     pub burst_bytes: u64,
     /// True for a standalone broker in relaxed mode, whose journal reaches the disk only with the entries that arrive during a
@@ -89,6 +95,9 @@ impl Sizes {
             journal_file_bytes: size("journal.file.bytes", config.journal_file_bytes(), JOURNAL_FILE_SHARE),
             checkpoint_bytes,
             retained_bytes: checkpoint_bytes.saturating_mul(RETAINED_CHECKPOINTS),
+            extra_retained_bytes: checkpoint_bytes
+                .saturating_mul(EXTRA_RETAINED_CHECKPOINTS)
+                .min(total_bytes / RESERVE_SHARE),
         }
     }
 }

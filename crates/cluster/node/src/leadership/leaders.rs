@@ -58,7 +58,7 @@ struct LastReport {
 struct InheritedInSync {
     term: u64,
     at: Instant,
-    in_sync: Arc<[BrokerId]>,
+    in_sync: BTreeSet<MemberId>,
 }
 
 impl Leaders {
@@ -97,14 +97,22 @@ impl Leaders {
     ) -> BTreeSet<MemberId> {
         let mut inherited = self.inherited.lock();
         if inherited.get(&group).is_none_or(|it| it.term != term) {
-            let in_sync = self.of(group).map_or_else(|| [].into(), |before| before.in_sync);
+            let before = self.of(group).map_or_else(|| [].into(), |before| before.in_sync);
+            let in_sync = all.into_iter().filter(|it| before.is_empty() || before.contains(&it.broker())).collect();
             inherited.insert(group, InheritedInSync { term, at: Instant::now(), in_sync });
         }
         let InheritedInSync { at, in_sync, .. } = &inherited[&group];
-        if at.elapsed() <= lag {
-            all.into_iter().filter(|it| in_sync.is_empty() || in_sync.contains(&it.broker())).collect()
-        } else {
-            BTreeSet::new()
+        if at.elapsed() <= lag { in_sync.clone() } else { BTreeSet::new() }
+    }
+
+    /// Notes that a broker's process is dead, so that no leader inherits it as an in-sync replica. Its next process may
+    /// return far behind.
+    pub(crate) fn note_death(&self, broker: BrokerId) {
+        let mut inherited = self.inherited.lock();
+        inherited.values_mut().for_each(|it| it.in_sync.retain(|member| member.broker() != broker));
+        // An empty list would mean that no leader has reported yet.
+        for lead in self.latest.write().values_mut().filter(|it| it.leader == broker && it.in_sync.len() > 1) {
+            lead.in_sync = lead.in_sync.iter().copied().filter(|id| *id != broker).collect();
         }
     }
 

@@ -3,7 +3,8 @@
 //! After a checkpoint, each member purges its log from the journal, except for entries that another member lacks: any
 //! member may become the next leader and have to send them. Once these entries exceed the retention limit, they are
 //! purged anyway. The leader then sends the lagging member an *offer*: a description of the leader's state, which the
-//! member uses to copy that state. The member's side is in `install_snapshot`.
+//! member uses to copy that state. The member's side is in `install_snapshot`. While it catches up, the leader retains more.
+//! Otherwise a copy of many partitions could take so long that the entries after it are always gone.
 
 use std::time::Duration;
 
@@ -17,9 +18,9 @@ use tokio::time::{Instant, sleep};
 use super::encoding::encode_stored_membership;
 use super::peer::Peer;
 use super::types::{LogId, Snapshot, SnapshotMeta, Types, Vote, entry_id};
-use super::{Failure, Raft, SharedMember, messages};
-use crate::Applied;
+use super::{Failure, Raft, SharedMember, followers, messages};
 use crate::transport::{Install, InstallProgress, Request};
+use crate::{Applied, Follower};
 
 /// How long the same offer is resent to a member that does not respond. After that a new offer is made, since the state
 /// has changed and the files of an offer can't be kept forever. The state machine should keep the files for this long.
@@ -31,7 +32,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(300);
 const DELAY_AFTER_FAILURE: Duration = Duration::from_secs(2);
 
 /// Purges the entries that a checkpoint contains. Entries that other members lack are kept, as long as they are within
-/// `max_retained_bytes`.
+/// the limits.
 pub(super) async fn purge(
     raft: &Raft,
     shared: &SharedMember,
@@ -46,8 +47,14 @@ pub(super) async fn purge(
     let keep_from = if is_alone || journal.out_of_space() {
         end // nobody else needs entries, or the journal needs the room more
     } else {
-        let may_keep_from = journal.group(shared.group).first_index_in_tail(shared.max_retained_bytes);
-        shared.needed_from().max(may_keep_from).max(shared.given_up()).min(end)
+        let may_keep_from = |bytes| shared.log.first_index_in_tail(bytes).max(shared.given_up());
+        let usual = shared.needed_from().max(may_keep_from(shared.max_retained_bytes)).min(end);
+        let lowest = may_keep_from(shared.max_retained_bytes.saturating_add(shared.catch_up.extra_retained_bytes()));
+        let (followers, _) = followers(raft, shared);
+        let needs = followers.iter().filter(|it| is_catching_up(it)).map(Follower::needed_from);
+        let extended = needs.filter(|needed| (lowest..usual).contains(needed)).min();
+        // These entries must not make the journal seem full, which would stop the producers.
+        extended.inspect(|_| shared.log.set_live_from(usual)).unwrap_or(usual)
     };
     shared.begin_purge(keep_from);
     if let Some(last) = keep_from.checked_sub(1) {
@@ -56,6 +63,12 @@ pub(super) async fn purge(
         raft.with_raft_state(|_| ()).await?;
     }
     Ok(())
+}
+
+/// Returns true if a follower has needed this leader's state, and still runs. It is silent while it installs a large state.
+fn is_catching_up(follower: &Follower) -> bool {
+    let runs = follower.heard > follower.died && follower.heard.is_some_and(|at| at.elapsed() < OFFER_LIFETIME);
+    runs && follower.offered_end.is_some()
 }
 
 /// Purges the entries that this leader no longer sends (`SharedMember::given_up`) as soon as possible, because openraft
@@ -80,7 +93,7 @@ pub(super) async fn offer_state(
     let offer = snapshot.snapshot.map_err(|reason| unreachable(format!("the state is not offered: {reason}")))?;
     let id = last_log_id.ok_or_else(|| unreachable("nothing is applied".to_owned()))?;
     let applied = Applied { id: entry_id(id), membership: encode_stored_membership(&last_membership) };
-    let _offered = peer.shared.offer(peer.target, id.index + 1);
+    peer.shared.progress.lock().offered(vote.leader_id.term, peer.target, id.index + 1);
     let mut answered_at = Instant::now();
     tracing::info!("raft group {}: voter {} takes the state at entry {id}", peer.shared.group, peer.target);
     loop {

@@ -162,6 +162,7 @@ fn call_voters(
 /// and was elected again. Even if the report is wrong, Raft's usual rules on terms and majorities decide who leads and
 /// which entries survive.
 pub(super) async fn leader_died(raft: &Raft, shared: &Arc<SharedMember>, broker: i32, incarnation: u64) {
+    shared.progress.lock().note_death(broker, Instant::now());
     let Some(gone) = shared.dead_leader(incarnation).filter(|term_vote| term_vote.candidate.broker == broker) else {
         return;
     };

@@ -111,12 +111,7 @@ pub(crate) fn followers(raft: &Raft, shared: &SharedMember) -> (Vec<Follower>, u
     let Some(matched) = &data.replication else { return (Vec::new(), 0) };
     let progress = shared.progress.lock();
     let others = matched.iter().filter(|(voter, _)| **voter != shared.me);
-    let followers = others.map(|(member, matched)| Follower {
-        member: *member,
-        matched: matched.map(entry_id),
-        caught_up: progress.caught_up(term, *member),
-        heard: progress.heard(term, *member),
-    });
+    let followers = others.map(|(member, matched)| progress.follower(term, *member, matched.map(entry_id)));
     (followers.collect(), data.last_log.next_index())
 }
 

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use journal::EntryId;
+use journal::{EntryId, GroupState};
 use openraft::AnyError;
 use openraft::errors::{RPCError, Unreachable};
 
+use super::encoding::decode_vote;
 use super::progress::Moment;
 use super::types::Types;
 use super::{SharedMember, messages};
@@ -70,7 +71,11 @@ impl Peer {
         // openraft sends only commits of this member's own terms. A follower with a full disk would take all older entries
         // for uncommitted ones, and store them.
         if append.committed.is_none_or(|id| id.term < term) {
-            append.committed = append.committed.max(self.shared.log.state().committed);
+            let GroupState { vote, committed, .. } = self.shared.log.state();
+            // A deposed leader may have learned of commits that replace entries of its term.
+            if vote.as_deref().and_then(decode_vote).is_some_and(|vote| vote.leader_id.term == term) {
+                append.committed = append.committed.max(committed);
+            }
         }
         let committed = append.committed;
         let appended = self.call(Request::Append(append), messages::appended).await?;

@@ -47,6 +47,10 @@ struct FollowerProgress {
     confirmed: u64,
     /// See [`Follower::caught_up`].
     caught_up: Option<Instant>,
+    /// See [`Follower::died`].
+    died: Option<Instant>,
+    /// See [`Follower::offered_end`].
+    offered_end: Option<u64>,
     /// The follower's catch-up target: a time, and the index after the log's last entry at that time. Once the follower
     /// has reached this index, it counts as caught up as of that time, even if the log has grown since.
     mark: Option<(Instant, u64)>,
@@ -70,6 +74,8 @@ impl Progress {
             } else if has < log.start {
                 // It must copy the state, and is out of sync until it also has the entries after that.
                 (reached.caught_up, reached.mark) = (None, None);
+            } else if follower.heard <= reached.died {
+                reached.mark = None; // the next process must reach the end that the log has when it returns
             } else if let Some((marked, _)) = reached.mark.filter(|(_, marked_end)| has >= *marked_end) {
                 reached.caught_up = reached.caught_up.max(Some(marked));
                 reached.mark = Some((now, end));
@@ -82,11 +88,16 @@ impl Progress {
     /// Notes that a follower has answered a message that the leader of this term sent at this time, and has confirmed the
     /// entries below an index. A late answer to a message of an earlier term is ignored.
     pub(super) fn answered(&mut self, term: u64, member: MemberId, sent: Moment, confirmed: u64) {
-        if term >= self.term {
-            self.begin(term);
-            let reached = self.followers.entry(member).or_default();
+        if let Some(reached) = self.reached_mut(term, member) {
             reached.heard = reached.heard.max(Some(sent));
             reached.confirmed = reached.confirmed.max(confirmed);
+        }
+    }
+
+    /// Notes that the leader of this term offers a follower its state, with the entries below an index.
+    pub(super) fn offered(&mut self, term: u64, member: MemberId, end: u64) {
+        if let Some(reached) = self.reached_mut(term, member) {
+            reached.offered_end = Some(end);
         }
     }
 
@@ -96,12 +107,16 @@ impl Progress {
         self.followers.values().map(|follower| follower.confirmed).min().filter(|_| self.term == term)
     }
 
-    pub(super) fn caught_up(&self, term: u64, member: MemberId) -> Option<Instant> {
-        self.reached(term, member)?.caught_up
+    /// Notes that the process of a broker is dead.
+    pub(super) fn note_death(&mut self, broker: i32, now: Instant) {
+        self.followers.iter_mut().filter(|(member, _)| member.broker == broker).for_each(|(_, it)| it.died = Some(now));
     }
 
-    pub(super) fn heard(&self, term: u64, member: MemberId) -> Option<Instant> {
-        self.answered_at(term, member).map(|sent| sent.steady)
+    /// Returns the progress of a follower that has the entries up to `matched`.
+    pub(super) fn follower(&self, term: u64, member: MemberId, matched: Option<EntryId>) -> Follower {
+        let FollowerProgress { heard, caught_up, died, offered_end, .. } =
+            self.reached(term, member).copied().unwrap_or_default();
+        Follower { member, matched, caught_up, heard: heard.map(|sent| sent.steady), died, offered_end }
     }
 
     /// Returns the time at which the latest answered message to a follower was sent.
@@ -111,6 +126,11 @@ impl Progress {
 
     fn reached(&self, term: u64, member: MemberId) -> Option<&FollowerProgress> {
         self.followers.get(&member).filter(|_| self.term == term)
+    }
+
+    fn reached_mut(&mut self, term: u64, member: MemberId) -> Option<&mut FollowerProgress> {
+        self.begin(term.max(self.term));
+        (term == self.term).then(|| self.followers.entry(member).or_default())
     }
 
     /// Forgets the progress of another term.
@@ -131,11 +151,11 @@ mod tests {
     fn follower(has: u64, heard: Instant) -> Follower {
         let member = MemberId { broker: 2, directory: Uuid::nil() };
         let matched = has.checked_sub(1).map(|index| EntryId { term: 1, node: 1, index });
-        Follower { member, matched, caught_up: None, heard: Some(heard) }
+        Follower { member, matched, caught_up: None, heard: Some(heard), died: None, offered_end: None }
     }
 
     fn caught_up(progress: &Progress, term: u64) -> Option<Instant> {
-        progress.caught_up(term, follower(0, Instant::now()).member)
+        progress.follower(term, follower(0, Instant::now()).member, None).caught_up
     }
 
     #[tokio::test(start_paused = true)]

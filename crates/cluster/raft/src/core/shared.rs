@@ -1,6 +1,5 @@
 //! The state that a Raft group's handle, its transport and its worker share.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,8 +43,6 @@ pub(crate) struct SharedMember {
     given_up: AtomicU64,
     /// The index up to which the last checkpoint asked openraft to purge.
     purging: AtomicU64,
-    /// The members that are installing our state now, each with the index after the last entry in that state.
-    offered: Mutex<BTreeMap<MemberId, u64>>,
     /// The leader's state that this member is installing.
     pub(super) installation: Mutex<Option<Installation>>,
     /// Held during an installation, so that only one runs at a time.
@@ -91,7 +88,6 @@ impl SharedMember {
             needed_from: AtomicU64::new(0),
             given_up: AtomicU64::new(0),
             purging: AtomicU64::new(0),
-            offered: Mutex::default(),
             installation: Mutex::default(),
             installing: tokio::sync::Mutex::default(),
             logged_problem: Mutex::default(),
@@ -274,20 +270,8 @@ impl SharedMember {
     /// On the leader: records the lowest index that any follower still needs. `end` is the index after the log's last
     /// entry.
     pub(super) fn note_needed(&self, followers: &[Follower], end: u64) {
-        let offered = self.offered.lock();
-        let needs = |follower: &Follower| {
-            let has = EntryId::index_after(follower.matched);
-            has.max(offered.get(&follower.member).copied().unwrap_or(0))
-        };
-        let needed_from = followers.iter().map(needs).min().unwrap_or(end).min(end);
+        let needed_from = followers.iter().map(Follower::needed_from).fold(end, u64::min);
         self.needed_from.store(needed_from, Ordering::Relaxed);
-    }
-
-    /// Notes that a member is installing our state up to `end`. While the returned guard lives, that member needs the
-    /// entries from `end` on and none before.
-    pub(super) fn offer(self: &Arc<Self>, to: MemberId, end: u64) -> Offered {
-        self.offered.lock().insert(to, end);
-        Offered { shared: self.clone(), to }
     }
 
     /// Logs why a leader's state can't be installed. The same reason is logged only once, since the installation is
@@ -322,16 +306,4 @@ struct Followed {
     /// The number of the leader's process.
     incarnation: u64,
     at: Instant,
-}
-
-/// The guard that [`SharedMember::offer`] returns.
-pub(super) struct Offered {
-    shared: Arc<SharedMember>,
-    to: MemberId,
-}
-
-impl Drop for Offered {
-    fn drop(&mut self) {
-        self.shared.offered.lock().remove(&self.to);
-    }
 }

@@ -54,8 +54,7 @@ impl Partitions {
         let followers = led.shard.group().followers().into_iter();
         let may_serve = |it: &Follower| {
             let id = it.member.broker();
-            let is_close = it.caught_up.is_some_and(|at| at.elapsed() <= CLOSE_BEHIND);
-            is_close
+            it.keeps_up(CLOSE_BEHIND)
                 && near.contains(&id)
                 && self.links.leaders.is_readable(shard, id)
                 && self.reached_within(Duration::ZERO, id)

@@ -238,11 +238,12 @@ impl Space {
     /// oldest file to keep, to be passed to [`release`](Self::release). The file of the last acknowledged write is always
     /// needed: it has the state of the groups.
     pub(super) fn count_live(&mut self) -> Option<u32> {
-        let groups = self.shared.groups.lock();
-        let oldest = groups.values().filter_map(|group| group.oldest_needed_write()).min();
-        drop(groups);
         let end = Position::new(self.current.generation, self.offset);
-        let from = oldest.unwrap_or(end);
+        let (mut needed, mut from) = (end, end);
+        for group in self.shared.groups.lock().values() {
+            let [oldest, oldest_live] = group.oldest_writes().map(|write| write.unwrap_or(end));
+            (needed, from) = (needed.min(oldest), from.min(oldest_live));
+        }
         let ends = self.older.values().map(|(file, end)| Position::new(file.generation, *end)).chain([end]);
         let live = ends.filter(|end| *end > from).map(|end| {
             let start = if end.generation() == from.generation() { from.offset() } else { 0 };
@@ -251,7 +252,7 @@ impl Space {
         self.shared.counters.set_live_bytes(live.sum());
         self.shared.counters.generation.store(self.current.generation.into(), Ordering::Relaxed);
         let written = Position(self.shared.counters.end.load(Ordering::Acquire));
-        let kept_from = self.first_kept(from.generation().min(written.generation()));
+        let kept_from = self.first_kept(needed.generation().min(written.generation()));
         self.older.keys().next().is_some_and(|oldest| *oldest < kept_from).then_some(kept_from)
     }
 

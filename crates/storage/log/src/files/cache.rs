@@ -106,6 +106,11 @@ impl FileCache {
         }
     }
 
+    /// Returns an upper bound on the bytes of batches that are not in their files yet.
+    pub fn buffered_bytes(&self) -> u64 {
+        self.open.buffer_memory.reserved_bytes() as u64
+    }
+
     /// Returns true if [`write_buffers`](Self::write_buffers) may have something to write.
     pub fn has_buffered(&self) -> bool {
         !self.buffered.lock().is_empty()

@@ -36,6 +36,10 @@ impl BufferMemory {
         BufferMemory { remaining: AtomicUsize::new(bytes), total: bytes }
     }
 
+    pub(crate) fn reserved_bytes(&self) -> usize {
+        self.total - self.remaining.load(Ordering::Relaxed)
+    }
+
     /// Returns true if buffers must be written before they are full. Otherwise appends would soon find no memory, and would
     /// have to wait for the files.
     fn is_short(&self) -> bool {

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
+use futures::future::join_all;
 use model::ErrorCode;
+use tokio::time::{Instant, sleep};
 
 use super::operator::{cluster, create, set, status, until};
 use super::takeovers::{leader, write_to_all};
@@ -68,6 +70,28 @@ fn a_copy_runs_at_its_limit() {
         let took = until_copied(&copying().await.context).await;
         assert!(took > AT_THE_LIMIT.mul_f64(0.95) && took < AT_THE_LIMIT.mul_f64(1.2), "{took:?}");
     });
+}
+
+/// The leader retains 8 MiB for a broker that is offline, and 64 MiB during a copy. It rejects records with 16 MiB of other entries.
+#[test]
+fn a_leader_retains_what_is_written_during_a_copy_within_its_limits() {
+    for (producers, free_mib, journal_mib) in [(1, 1000, 16..64), (5, 1000, 56..80), (1, 72, 8..32)] {
+        in_simulated_time(1, async {
+            let Copying { context, topic, leader, .. } = copying().await;
+            let (disk, case) = (leader.disk(), format!("{producers} producers, {free_mib} MiB"));
+            leader.leave_free(free_mib << 20);
+            let (end, mut largest_mib) = (Instant::now() + AT_THE_LIMIT.mul_f64(1.5), 0);
+            while Instant::now() < end && disk.available_bytes(Path::new("")).unwrap() > 16 << 20 {
+                let writes = join_all((0..producers).map(|_| accepts(&context, &topic, 256 << 10)));
+                assert!(!tokio::join!(writes, sleep(Duration::from_millis(200))).0.contains(&false), "{case}");
+                let files = disk.list(Path::new("data/journal")).unwrap();
+                largest_mib = largest_mib.max(files.iter().map(|file| file.len).sum::<u64>() >> 20);
+            }
+            assert!(journal_mib.contains(&largest_mib), "{case}: {largest_mib}");
+            // The producer is faster than the copy's rate limit, so a second round would not end it either.
+            assert_eq!(status(&context).await.is_empty(), (producers, free_mib) == (1, 1000), "{case}");
+        });
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::slice;
 use std::time::Duration;
 
 use disk::Disk;
+use futures::future::join_all;
 use model::ErrorCode;
 use tokio::time::sleep;
 
@@ -74,6 +75,44 @@ fn a_deletion_frees_every_disk_that_records_have_filled() {
             assert!(took < RECOVERY_TIME && heal::is_led(&context, None).await, "seed {seed}: {took:?}");
             replicas::expect_equal(&context).await;
             assert!(context.world.findings().is_empty(), "seed {seed}: {:?}", context.world.findings());
+        });
+    }
+}
+
+/// The write buffers of many partitions hold more than the reserve.
+#[test]
+fn a_follower_with_many_partitions_leaves_space_on_its_disk() {
+    for seed in 0..6 {
+        in_simulated_time(seed, async {
+            let context = cluster(seed, 3, &["auto.leader.rebalance.enable=false"]).await;
+            let mut topics = Vec::new();
+            for number in 0..60 {
+                topics.push(create(&context, &format!("topic-{number}"), 1, 3).await);
+            }
+            let (small, returns) = (&context.fleet.nodes()[seed as usize % 3], seed % 2 == 1);
+            if returns {
+                small.down(Down::Stop).await;
+            }
+            small.leave_free(16 << 20);
+            let fill = async {
+                for writes in topics.chunks(10).cycle().take(12) {
+                    join_all(writes.iter().map(|topic| write_to_all(&context, topic, 120_000))).await;
+                }
+                if returns {
+                    assert!(start_all(&context, slice::from_ref(small), "with a small disk").await);
+                }
+                until("reported", async || status(&context).await.contains("MiB are needed on the disk")).await;
+            };
+            let watch = async {
+                while small.disk().available_bytes(Path::new("")).unwrap() > 1 << 19 {
+                    sleep(Duration::from_millis(10)).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = watch => panic!("the disk has no space left with seed {seed}"),
+                () = fill => {}
+            }
         });
     }
 }

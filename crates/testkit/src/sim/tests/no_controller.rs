@@ -22,7 +22,8 @@ use crate::sim::{heal, status};
 
 /// Returns five brokers, of which 1 to 3 are the controller's voters, and a topic on all of them.
 async fn five_brokers() -> (Context, Arc<Topic>) {
-    let context = cluster(1, 5, &[]).await;
+    let context =
+        cluster(1, 5, &["replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"]).await;
     assert!(start_all(&context, &context.fleet.nodes()[3..], "to join").await);
     let topic = create(&context, "orders", 10, 3).await;
     sleep(BALANCING_TIME).await;
@@ -124,6 +125,11 @@ fn brokers_that_have_missed_a_deletion_do_not_serve_that_topic() {
             let is_waiting =
                 async || super::operator::status(&context).await.contains("while it was stopped or paused");
             assert_eq!(is_waiting().await, voters_left == 0, "{case}");
+            let invites_consumers = |node: &Arc<Node>| {
+                let broker = node.broker().unwrap();
+                broker.shards.load().keys().any(|shard| broker.links.leaders.is_readable(*shard, broker.id()))
+            };
+            assert!(voters_left > 0 || !others.iter().any(invites_consumers), "{case}");
             sleep(10 * BALANCING_TIME).await; // requests to the controller time out
             assert!(start_all(&context, &voters[voters_left..], "again").await);
             until("informed", async || !is_waiting().await).await;
