@@ -41,11 +41,12 @@ impl Health {
     pub(crate) async fn local_problems(&self) -> Vec<Problem> {
         let mut found: Vec<Problem> = self.slow_disk().into_iter().chain(self.problems_of_disk()).collect();
         found.extend(self.missed_changes());
-        found.extend(self.rejected_writes());
+        let of_files: Vec<Problem> = self.maintenance.problems_of_files().collect();
+        found.extend(self.rejected_writes().filter(|_| of_files.is_empty())); // these name its cause, and a better fix
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
         found.extend(self.missing_token_keys());
-        found.extend(self.maintenance.problems_of_files());
+        found.extend(of_files);
         found.extend(self.disabled_compaction());
         found.extend(self.partitions.failed_reads.problem(self));
         found.extend(self.maintenance.corruption());
