@@ -25,6 +25,9 @@ const PARTITIONS: i32 = 48;
 /// The time for which the broker is loaded before the measurement, so that its buffers are full.
 const WARM_UP: Duration = Duration::from_secs(3);
 
+/// Large batches warm the broker up until it has these bytes, because its journal zeroes new files while it grows.
+const WARM_UP_BYTES: f64 = 1.5e9;
+
 #[derive(Args)]
 pub(crate) struct Threads {
     /// Executable of Tidelog
@@ -69,7 +72,14 @@ impl Threads {
         make_topic(&brokers.address(), TOPIC, PARTITIONS).await?;
         let load =
             ClosedLoop { partitions: PARTITIONS, connections: row.load().connections.max(self.cores), ..row.load() };
-        load.run(&mut brokers, TOPIC, Duration::ZERO, WARM_UP).await?;
+        let mut records = 0.0;
+        loop {
+            records += load.run(&mut brokers, TOPIC, Duration::ZERO, WARM_UP).await?.records_per_second()
+                * WARM_UP.as_secs_f64();
+            if !matches!(row, Row::Batches64k) || records * load.value_bytes as f64 >= WARM_UP_BYTES {
+                break;
+            }
+        }
         let times =
             |process: &u32| Ok((Usage::of(*process).ok_or("a broker has ended")?.cpu_seconds, thread_times(*process)));
         let before = processes.iter().map(times).collect::<Result<Vec<_>, Failure>>()?;
