@@ -30,6 +30,13 @@ pub struct Lead {
     pub(crate) resigned_at: Option<Instant>,
 }
 
+/// The term in which a new group elects its first leader.
+const FIRST_TERM: u64 = 2;
+
+/// The time for which a leader takes all voters to be in sync after a restart of the whole group. One that is up to date
+/// proves that within two heartbeats.
+const RESTART_GRACE: Duration = Duration::from_secs(1);
+
 /// The latest report about each group.
 #[derive(Debug, Default)]
 pub struct Leaders {
@@ -53,11 +60,12 @@ struct LastReport {
     readable: BTreeSet<RaftGroupId>,
 }
 
-/// The in-sync replicas that a new leader inherited from the previous leader, and when it did so.
+/// The in-sync replicas that a new leader inherited from the previous leader, when it did so, and for how long.
 #[derive(Debug)]
 struct InheritedInSync {
     term: u64,
     at: Instant,
+    time: Duration,
     in_sync: BTreeSet<MemberId>,
 }
 
@@ -87,7 +95,7 @@ impl Leaders {
     /// Returns the replicas that were in sync under the previous leader. A new leader has not heard from any follower
     /// yet, so it inherits that list, as Kafka's leaders do. After `lag` (`replica.lag.time.max.ms`) the result is
     /// empty, because by then every in-sync replica has caught up with the new leader. If no leader has reported
-    /// before, all voters in `all` are treated as in sync.
+    /// before, all voters in `all` are treated as in sync, but only briefly unless the group is new.
     pub(crate) fn inherited_in_sync(
         &self,
         group: RaftGroupId,
@@ -99,10 +107,11 @@ impl Leaders {
         if inherited.get(&group).is_none_or(|it| it.term != term) {
             let before = self.of(group).map_or_else(|| [].into(), |before| before.in_sync);
             let in_sync = all.into_iter().filter(|it| before.is_empty() || before.contains(&it.broker())).collect();
-            inherited.insert(group, InheritedInSync { term, at: Instant::now(), in_sync });
+            let time = if before.is_empty() && term > FIRST_TERM { RESTART_GRACE.min(lag) } else { lag };
+            inherited.insert(group, InheritedInSync { term, at: Instant::now(), time, in_sync });
         }
-        let InheritedInSync { at, in_sync, .. } = &inherited[&group];
-        if at.elapsed() <= lag { in_sync.clone() } else { BTreeSet::new() }
+        let InheritedInSync { at, time, in_sync, .. } = &inherited[&group];
+        if at.elapsed() <= *time { in_sync.clone() } else { BTreeSet::new() }
     }
 
     /// Notes that a broker's process is dead, so that no leader inherits it as an in-sync replica. Its next process may

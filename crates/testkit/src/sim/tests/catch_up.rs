@@ -10,13 +10,13 @@ use futures::future::join_all;
 use model::ErrorCode;
 use tokio::time::{Instant, sleep};
 
-use super::operator::{cluster, create, set, status, until};
+use super::operator::{cluster, create, metadata, set, status, until};
 use super::takeovers::{leader, write_to_all};
 use crate::sim::client::Context;
 use crate::sim::fault::Down;
 use crate::sim::heal;
 use crate::sim::node::Node;
-use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::topics::Topic;
 
 /// The time that the copy takes at the limit of 1 MiB per second.
@@ -92,6 +92,18 @@ fn a_leader_retains_what_is_written_during_a_copy_within_its_limits() {
             assert_eq!(status(&context).await.is_empty(), (producers, free_mib) == (1, 1000), "{case}");
         });
     }
+}
+
+#[test]
+fn a_broker_that_copies_is_not_in_sync_after_a_restart_of_all() {
+    in_simulated_time(1, async {
+        let Copying { context, .. } = copying().await;
+        all_down(context.fleet.nodes(), Down::Kill).await;
+        assert!(start_all(&context, context.fleet.nodes(), "together").await);
+        sleep(AT_THE_LIMIT / 4).await;
+        let topics = metadata(&context, &context.fleet.addresses()[0]).await.topics;
+        assert_eq!(topics.iter().find(|it| !it.is_internal).unwrap().partitions[0].isr_nodes.len(), 2);
+    });
 }
 
 #[test]
