@@ -133,7 +133,7 @@ impl Health {
         let shards = self.shards.load();
         let health = shards.values().map(|here| here.shard.health()).find(|health| !health.accepts_writes())?;
         let hint = if health.has_failed() {
-            "repair the disk, and restart the broker"
+            "fix the cause, and restart the broker"
         } else {
             "fix the cause; the broker retries automatically"
         };

@@ -160,7 +160,7 @@ mod tests {
         let copies = RunningCopies::default();
         let space = LacksSpace { needed: 50 << 20, kept: 7 << 20, free: 20 << 20 };
         (1..=8).for_each(|id| copies.failed(RaftGroupId(id), Cause::NoSpace, &io::Error::other(space)));
-        let expected = "at least 407 MiB are needed on the disk, with a reserve, but only 20 MiB are free";
+        let expected = "about 407 MiB are needed on the disk, with a reserve, but only 20 MiB are free";
         assert_eq!(copies.errors(Cause::NoSpace).unwrap(), expected);
     }
 }

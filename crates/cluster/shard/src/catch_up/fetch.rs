@@ -167,7 +167,7 @@ impl CorruptAtSource {
 /// A state that does not fit on this member's disk. [`fetch_offered`](crate::Shard::fetch_offered) returns this error wrapped in
 /// its `io::Error`.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("at least {} MiB are needed on the disk, with a reserve, but only {} MiB are free", (.needed + .kept).div_ceil(1 << 20), .free >> 20)]
+#[error("about {} MiB are needed on the disk, with a reserve, but only {} MiB are free", (.needed + .kept).div_ceil(1 << 20), .free >> 20)]
 pub struct LacksSpace {
     /// The bytes that the rest of the state takes.
     pub needed: u64,
