@@ -39,7 +39,7 @@ fn check(service: &Maintenance) -> Option<Problem> {
             // Files are removed only after their partition is closed, so ask for that last.
             if partition.log.has_lost_dir() && partition.is_open() {
                 let what = format!("the directory {} was removed", partition.log.dir().display());
-                let fix = "stop the broker and put it back, or run `tidelog topic delete` and then restart the broker";
+                let fix = "stop the broker and put it back; if it is lost, create an empty directory in its place";
                 return Some(Problem::limited(what, fix));
             }
         }
