@@ -35,7 +35,8 @@ pub enum Event {
     Acknowledged {
         /// The value.
         value: Value,
-        /// The offset.
+        /// The offset, or a negative number if the client does not know it. librdkafka acknowledges a batch without its
+        /// response once a later batch of the same producer has succeeded.
         offset: i64,
     },
     /// The value is certainly not in the log. A timeout does not count as a failure, because the write may have

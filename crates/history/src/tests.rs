@@ -116,6 +116,19 @@ fn an_acknowledged_value_that_reads_went_past_is_lost() {
 }
 
 #[test]
+fn values_that_are_acknowledged_without_offsets_must_be_read() {
+    let recorder = Recorder::default();
+    for (value, offset) in [(0, -1001), (1, -1001), (2, 2)] {
+        recorder.send("producer", &at(), value);
+        recorder.acknowledged(value, offset);
+    }
+    poll(&recorder, "consumer", &[(1, 1), (2, 2)]);
+    assert_found(&recorder, &[(Check::LostWrite, "value 0")]);
+    poll(&recorder, "another", &[(0, 0)]);
+    assert_found(&recorder, &[]);
+}
+
+#[test]
 fn an_acknowledged_value_beyond_all_reads_is_unseen() {
     let recorder = three_sends();
     poll(&recorder, "consumer", &[(0, 0), (1, 1)]);

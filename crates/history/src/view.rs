@@ -28,7 +28,7 @@ pub(super) struct View {
 #[derive(Debug, Default)]
 pub(super) struct ValueHistory {
     pub(super) sent_to: Option<Partition>,
-    /// The acknowledged offset.
+    /// The acknowledged offset. If the producer did not know it, this is a polled one, or else negative.
     pub(super) acknowledged: Option<i64>,
     /// True if the value is certainly not in the log.
     pub(super) failed: bool,
@@ -51,6 +51,9 @@ impl View {
         let mut view = Self::default();
         for event in &history.events {
             view.add(event);
+        }
+        for known in view.values.values_mut().filter(|known| known.acknowledged.is_some_and(i64::is_negative)) {
+            known.acknowledged = known.polled.first().map(|(_, offset)| *offset).or(known.acknowledged);
         }
         view
     }
@@ -97,7 +100,7 @@ impl View {
             Event::Acknowledged { value, offset } => {
                 let known = self.values.entry(*value).or_default();
                 known.acknowledged = Some(*offset);
-                if let Some(at) = known.sent_to.clone() {
+                if let Some(at) = known.sent_to.clone().filter(|_| *offset >= 0) {
                     self.logs.entry(at).or_default().entry(*offset).or_default().insert(*value);
                 }
             }
