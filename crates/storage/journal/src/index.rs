@@ -101,7 +101,8 @@ impl WritePositions {
 
     /// Returns the position of the write that holds an entry, or else the nearest one.
     pub(crate) fn nearest(&self, index: u64) -> Option<Position> {
-        self.0.0.get(self.0.position_of(index).unwrap_or(0)).map(|run| run.value)
+        let oldest = self.0.0.front().filter(|run| index <= run.first); // each write asks for this, so it needs no search
+        oldest.or_else(|| self.0.0.get(self.0.position_of(index)?)).map(|run| run.value)
     }
 
     /// Returns the first index whose write is in a file of this generation or a later one.
