@@ -85,17 +85,32 @@ fn records_are_not_written_to_deleted_files() {
 }
 
 #[test]
-fn a_removed_partition_directory_is_reported() {
+fn each_removed_partition_directory_is_reported() {
     let (mut broker, _) = start(Broker::launch());
-    fs::remove_dir_all(broker.data_dir().join("topics/kept")).unwrap();
-    broker.process().wait_for_lines("was removed; stop the broker and put it back", 1, LIMIT).unwrap();
+    create_topic(&broker.address(), "other", 1, &[]);
+    KeptRecords::of("other").produce(&broker.address(), 0, 10, 40_000);
+    for topic in ["kept", "other"] {
+        fs::remove_dir_all(broker.data_dir().join("topics").join(topic)).unwrap();
+    }
+    broker.process().wait_for_lines("was removed; stop the broker and put it back", 2, LIMIT).unwrap();
 }
 
 #[test]
-fn a_partition_directory_that_is_missing_at_the_start_is_reported() {
-    let (mut broker, _) = start(Broker::launch());
+fn a_partition_directory_that_is_missing_at_the_start_is_reported_and_may_be_restored() {
+    let (mut broker, mut kept) = start(Broker::launch());
     broker.stop().unwrap();
-    fs::remove_dir_all(broker.data_dir().join("topics/kept")).unwrap();
+    let (dir, aside) = (broker.data_dir().join("topics/kept"), broker.data_dir().with_extension("aside"));
+    fs::rename(&dir, &aside).unwrap();
     broker.restart().unwrap();
-    broker.process().wait_for_lines("was removed; stop the broker and put it back", 1, LIMIT).unwrap();
+    broker.process().wait_for_lines("corrupt batches could not be repaired", 1, LIMIT).unwrap();
+    kept.produce(&broker.address(), 0, 10, 40_000);
+    kept.check_between(&broker.address(), 0, 10..20);
+
+    broker.stop().unwrap();
+    for file in named(&aside, ".log") {
+        fs::rename(&file, dir.join(file.strip_prefix(&aside).unwrap())).unwrap();
+    }
+    fs::remove_dir_all(aside).unwrap();
+    broker.restart().unwrap();
+    kept.check(&broker.address(), 0);
 }

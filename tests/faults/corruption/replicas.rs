@@ -167,6 +167,28 @@ fn no_reader_gets_a_bit_that_has_flipped_on_the_leaders_disk() {
 }
 
 #[test]
+fn lost_partition_directories_and_short_segments_are_repaired_after_a_restart_without_a_reader() {
+    let mut setup = Setup::start(Broker::launch().set("log.scrub.interval.ms", -1));
+    setup.fill(&["idle", "busy", "short"]);
+    setup.cluster.broker(1).stop().unwrap(); // its checkpoint names the files
+    let (segment, at) = setup.place(1, "short", BATCHES);
+    fs::File::options().write(true).open(segment).unwrap().set_len(at).unwrap();
+    setup.cluster.broker(1).restart().unwrap();
+    setup.place(1, "short", 2 * BATCHES - 1);
+    setup.wait_until_healthy();
+    for topic in ["idle", "busy"] {
+        fs::remove_dir_all(setup.cluster.broker(1).data_dir().join("topics").join(topic)).unwrap();
+    }
+    setup.produce("busy", 2 * BATCHES..4 * BATCHES);
+    setup.cluster.broker(1).kill().unwrap();
+    setup.cluster.broker(1).restart().unwrap();
+    for (topic, end) in [("idle", 2 * BATCHES), ("busy", 4 * BATCHES)] {
+        (0..end).for_each(|offset| drop(setup.place(1, topic, offset)));
+    }
+    setup.wait_until_healthy();
+}
+
+#[test]
 fn a_loss_is_not_advised_or_accepted_while_an_offline_replica_may_be_intact() {
     let mut setup = Setup::start(Broker::launch());
     setup.fill(&["kept"]);

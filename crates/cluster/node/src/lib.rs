@@ -51,6 +51,7 @@ pub use calls::kinds;
 pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
 pub use calls::request::{Outcome, PeerRequest, encode};
 pub use changes::reserved_names::ReservedNames;
+pub use copies::batch_repair::DOES_NOT_FIT;
 pub use copies::repair_requests::{RepairRequests, RepairState};
 pub use dead_letter_topics::{accepts_dead_letters, check_dead_letter_topic, check_keeps_dead_letters};
 pub use directory::journal_dir::folder as journal_folder;

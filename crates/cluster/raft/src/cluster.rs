@@ -125,7 +125,7 @@ impl<S: StateMachine> Group<S> {
     ///
     /// Never call this for a process that is alive but unreachable. That process could continue serving reads for the
     /// rest of its lease while another member leads.
-    pub async fn leader_died(&self, broker: BrokerId, incarnation: u64) {
-        self.running().leader_died(broker, incarnation).await;
+    pub async fn process_died(&self, broker: BrokerId, incarnation: u64) {
+        self.running().process_died(broker, incarnation).await;
     }
 }

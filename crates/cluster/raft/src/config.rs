@@ -25,6 +25,9 @@ pub fn skip_terms(log: &journal::GroupLog, me: MemberId, terms: u64, done: journ
     }
 }
 
+/// The term in which a new group elects its first leader. Each founder has voted for itself in term 1.
+pub const FIRST_ELECTED_TERM: u64 = 2;
+
 /// The maximum number of bytes of unanswered proposals in one group; proposers wait above this limit. A client's
 /// largest request (100 MiB) fits, with the bytes that an entry adds, even if all of it is for one group. An entry of
 /// this size must fit in one message between brokers (`peer::MAX_MESSAGE_BYTES`).
@@ -59,7 +62,7 @@ impl Timings {
 impl Default for Timings {
     /// With these values, a new leader is elected 0.9 to 1.2 s after the old leader's last heartbeat, and within 1.8 s
     /// if the first election fails. It is faster if the old leader's process is known to be gone
-    /// ([`crate::Group::leader_died`]). Five heartbeats in a row must be lost before a living leader is replaced.
+    /// ([`crate::Group::process_died`]). Five heartbeats in a row must be lost before a living leader is replaced.
     fn default() -> Self {
         Timings { heartbeat_ms: 150, election_min_ms: 300, election_max_ms: 600 }
     }

@@ -11,7 +11,7 @@
 //! * a [`Transport`] carries requests to another member, whose [`Group::receive`] takes them ([`transport`] has the
 //!   bytes);
 //! * [`Group::holds_lease`] says if the leader may serve a read locally;
-//! * [`Group::transfer_leadership`] and [`Group::leader_died`] pass leadership on;
+//! * [`Group::transfer_leadership`] and [`Group::process_died`] pass leadership on;
 //! * [`Group::set_members`] changes the voters and learners;
 //! * a member that lacks purged entries copies the leader's state instead: Raft's "install snapshot". The steps are
 //!   [`StateMachine::offer`], [`CatchUp`] and [`StateMachine::install`].
@@ -76,7 +76,7 @@ mod status;
 pub mod transport;
 
 pub use self::core::{force_voters, gap_in_history, stored_members};
-pub use config::{Config, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, Timings, skip_terms, vote_after};
+pub use config::{Config, FIRST_ELECTED_TERM, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, Timings, skip_terms, vote_after};
 pub use error::{ChangeError, ProposeError, RaftError};
 pub use group::{Group, Proposal};
 pub use journal::EntryId;

@@ -89,6 +89,16 @@ impl Follower {
         self.caught_up > self.died && self.caught_up.is_some_and(|at| at.elapsed() <= within)
     }
 
+    /// Returns true if this leader has offered its state to the member, which lacked purged entries.
+    pub fn has_needed_state(&self) -> bool {
+        self.offered_end.is_some()
+    }
+
+    /// Returns true if the member's current process has answered this leader.
+    pub(crate) fn has_answered(&self) -> bool {
+        self.heard > self.died
+    }
+
     /// Returns the index of the first entry that the member needs.
     pub(crate) fn needed_from(&self) -> u64 {
         EntryId::index_after(self.matched).max(self.offered_end.unwrap_or(0))

@@ -51,6 +51,12 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
         true
     }
 
+    /// Returns true if this follower should delay its replies, because its journal is nearly full until a checkpoint ends.
+    /// Must not block.
+    fn awaits_checkpoint(&self) -> bool {
+        false
+    }
+
     /// Returns the bytes that this leader may retain for a member that is catching up, in addition to
     /// [`Config::max_retained_bytes`](crate::Config::max_retained_bytes). Must not block.
     fn extra_retained_bytes(&self) -> u64 {

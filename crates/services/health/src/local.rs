@@ -41,12 +41,11 @@ impl Health {
     pub(crate) async fn local_problems(&self) -> Vec<Problem> {
         let mut found: Vec<Problem> = self.slow_disk().into_iter().chain(self.problems_of_disk()).collect();
         found.extend(self.missed_changes());
-        let of_files: Vec<Problem> = self.maintenance.problems_of_files().collect();
-        found.extend(self.rejected_writes().filter(|_| of_files.is_empty())); // these name its cause, and a better fix
+        found.extend(self.rejected_writes());
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
         found.extend(self.missing_token_keys());
-        found.extend(of_files);
+        found.extend(self.maintenance.problems_of_files());
         found.extend(self.disabled_compaction());
         found.extend(self.partitions.failed_reads.problem(self));
         found.extend(self.maintenance.corruption());
@@ -131,7 +130,8 @@ impl Health {
 
     fn rejected_writes(&self) -> Option<Problem> {
         let shards = self.shards.load();
-        let health = shards.values().map(|here| here.shard.health()).find(|health| !health.accepts_writes())?;
+        let unexplained = shards.iter().filter(|(id, _)| !self.maintenance.has_problem_of_files(**id));
+        let health = unexplained.map(|(_, here)| here.shard.health()).find(|health| !health.accepts_writes())?;
         let hint = if health.has_failed() {
             "fix the cause, and restart the broker"
         } else {
@@ -156,9 +156,9 @@ impl Health {
             let what = "the disk is full; produce requests are rejected until there is free space";
             return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
         }
-        self.disk_space.is_behind(self.journal.live_bytes()).then(|| {
+        self.disk_space.is_behind(&self.journal).then(|| {
             let what = "the journal is full; produce requests are rejected until a checkpoint frees it";
-            Problem::limited(what, "read the broker's log: the disk is too slow, or a shard is corrupt")
+            Problem::limited(what, "fix this broker's other problems; if it has none, its disk is too slow")
         })
     }
 

@@ -33,7 +33,7 @@ impl Schedule {
 
     /// `held_bytes` are those that the checkpoint before the last one could not free.
     pub(crate) fn after_checkpoint(service: &Maintenance, held_bytes: u64) -> Self {
-        let last_bytes = service.partitions.backpressure.checkpointed_bytes();
+        let last_bytes = service.disk_space.checkpointed_bytes();
         let busy_partitions = service.shards.load().values().map(|here| here.shard.busy_partitions()).sum();
         let (sizes, now) = (service.sizes, Instant::now());
         Schedule {
@@ -54,11 +54,9 @@ impl Schedule {
     /// Returns true if writes are delayed or rejected, or will be soon, until a checkpoint frees the journal.
     pub(crate) fn is_urgent(&self, service: &Maintenance) -> bool {
         let (journal, disk_space) = (&service.journal, &service.disk_space);
-        let (live_bytes, backpressure) = (journal.live_bytes(), &service.partitions.backpressure);
-        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && disk_space.is_behind(live_bytes);
-        let is_awaited = disk_space.awaits_checkpoint(live_bytes, backpressure.held_bytes(service));
+        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && disk_space.is_behind(journal);
         is_stuck
-            || is_awaited
-            || (journal.out_of_space() && journal.written_bytes() > backpressure.checkpointed_bytes())
+            || disk_space.awaits_checkpoint(journal)
+            || (journal.out_of_space() && journal.written_bytes() > disk_space.checkpointed_bytes())
     }
 }

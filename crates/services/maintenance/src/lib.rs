@@ -17,7 +17,7 @@
 //! | `orphans` | after a restore, finds tiered segments that the restored state does not know |
 //! | `scrub`, `scrub_progress` | periodically reads the whole disk, and repairs corruption; its saved progress |
 //! | `disk_space`, `forecast` | measures the free space on the disk; predicts when it is used up |
-//! | `missing_files` | reports partition directories that were removed |
+//! | `missing_files` | reports removed partition directories, and repairs short segments |
 //! | `unreadable_files` | looks for files that the broker may not read |
 
 mod bucket_check;

@@ -259,6 +259,10 @@ impl Maintenance {
                 "no replica has an intact copy: stop the broker and restore the file, or give up only the lost records \
                  with `tidelog topic accept-loss {topic} --partition {index}`"
             ),
+            Some(RepairState::Failed(reason)) if reason.ends_with(node::DOES_NOT_FIT) => format!(
+                "another replica has them, but was compacted differently ({reason}); once no other broker has a problem, \
+                 start this one with an empty data directory, which loses any topic that has no other replica"
+            ),
             Some(RepairState::Failed(reason)) => format!(
                 "another replica may have an intact copy, so start any offline brokers; the broker retries the repair \
                  ({reason})"

@@ -1,5 +1,6 @@
 //! The state that the background tasks share with the status and the metrics.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use access::AccessControl;
 use backup_sync::{BackupSync, Uploads};
-use model::{Histogram, Mutex};
+use model::{Histogram, Mutex, RaftGroupId};
 use node::{Node, Problem};
 use partitions::Partitions;
 use queues::Queues;
@@ -15,6 +16,7 @@ use queues::Queues;
 use crate::bucket_state::{BucketChecks, Tiering};
 use crate::compactions::Compactions;
 use crate::forecast::Forecast;
+use crate::missing_files;
 
 /// The background work of a broker.
 pub struct Maintenance {
@@ -28,8 +30,8 @@ pub struct Maintenance {
     pub(crate) bucket_checks: BucketChecks,
     /// A file of the data directory that the broker may not use.
     pub(crate) denied_file: Mutex<Option<PathBuf>>,
-    /// A partition directory that was removed.
-    pub(crate) missing_files: Mutex<Option<Problem>>,
+    /// The partition directories that were removed, with their shards.
+    pub(crate) missing_dirs: Mutex<BTreeMap<PathBuf, RaftGroupId>>,
     /// The uploads of tiered segments.
     pub uploads: Uploads,
     /// The work so far.
@@ -75,7 +77,7 @@ impl Maintenance {
             tiering: Tiering::default(),
             bucket_checks: BucketChecks::new(node.env.clock.now_ms()),
             denied_file: Mutex::default(),
-            missing_files: Mutex::default(),
+            missing_dirs: Mutex::default(),
             uploads: Uploads::default(),
             counters: Counters::default(),
             node,
@@ -92,7 +94,13 @@ impl Maintenance {
             let what = format!("the broker's user may not read or write {}", path.display());
             Problem::down(what, node::hint_for_denied(&self.config()))
         });
-        denied.into_iter().chain(self.missing_files.lock().clone())
+        let dirs = self.missing_dirs.lock();
+        denied.into_iter().chain(dirs.keys().next().map(|dir| missing_files::problem(dir, dirs.len() - 1)))
+    }
+
+    /// Returns true if [`Self::problems_of_files`] has a reason why this shard can't be written.
+    pub fn has_problem_of_files(&self, shard: RaftGroupId) -> bool {
+        self.denied_file.lock().is_some() || self.missing_dirs.lock().values().any(|of_dir| *of_dir == shard)
     }
 }
 

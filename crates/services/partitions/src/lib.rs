@@ -25,7 +25,7 @@ mod tiers;
 mod traffic;
 
 pub use append::admission::{Admitted, TopicRef, Writable, Write, WriteTurn};
-pub use append::backpressure::{Backpressure, wait_for_disk, write_back};
+pub use append::backpressure::{wait_for_disk, write_back};
 pub use append::deadline::Deadline;
 pub use append::own_records::AppendRequest;
 pub use append::pipeline::TransactionOptions;

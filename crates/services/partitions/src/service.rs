@@ -8,7 +8,6 @@ use backup_sync::BackupSync;
 use node::{LogLimit, Node};
 use transactions::Transactions;
 
-use crate::append::backpressure::Backpressure;
 use crate::append::known_schemas::KnownSchemas;
 use crate::append::recompression::Recompressions;
 use crate::read::beyond_copy::BeyondCopy;
@@ -26,8 +25,6 @@ pub struct Partitions {
     pub(crate) recompressions: Recompressions,
     pub(crate) schemas: KnownSchemas,
     pub(crate) refetches: Refetches,
-    /// Delays appends while the disk is behind.
-    pub backpressure: Backpressure,
     /// The partitions that can't be read.
     pub failed_reads: FailedReads,
     /// The offsets that readers wait for in the copies of mirrors.
@@ -55,7 +52,6 @@ impl Partitions {
             recompressions: Recompressions::new(node.memory.recompressions),
             schemas: KnownSchemas::default(),
             refetches: Refetches::default(),
-            backpressure: Backpressure::default(),
             failed_reads: FailedReads::default(),
             beyond_copy: BeyondCopy::default(),
             remote_reads: RemoteReads::new(node.memory.bucket_reads),

@@ -94,11 +94,7 @@ impl PartitionLog {
 
     /// Returns true if the newest segment should have files on the disk, and their directory does not exist. Blocks.
     pub fn has_lost_dir(&self) -> bool {
-        let has_files = || {
-            let state = self.shared.state();
-            let is_written = state.has_dir || state.active_in_files().is_some_and(|it| it.info.log_bytes > 0);
-            is_written && state.segments.last().is_some_and(|segment| segment.info.object.is_none())
-        };
+        let has_files = || self.shared.should_have_files();
         has_files() && matches!(self.shared.files.disk().exists(self.dir()), Ok(false)) && has_files()
     }
 

@@ -38,12 +38,18 @@ impl Links {
         };
         let states = self.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
         // The in-sync replicas are the members that keep up with this leader. For a limited time, they also include the
-        // connected members that were in sync under the previous leader.
+        // connected members that were in sync under the previous leader, unless they turn out to need a copy.
         let group_report = |(group, term, member): (RaftGroupId, u64, Arc<dyn Member>)| {
             let members = member.members();
             let mut keeping_up = self.leaders.inherited_in_sync(group, term, members.all_voters(), self.lag());
             keeping_up = connected(keeping_up, &states);
-            keeping_up.extend(member.keeping_up(self.lag()));
+            for follower in member.followers() {
+                if follower.keeps_up(self.lag()) {
+                    keeping_up.insert(follower.member);
+                } else if follower.has_needed_state() {
+                    keeping_up.remove(&follower.member);
+                }
+            }
             let in_sync = in_sync(self.me, &keeping_up, &members, is_registered);
             GroupReport { group, term, in_sync, members }
         };

@@ -206,7 +206,7 @@ impl Links {
     pub(crate) fn process_died(&self, broker: BrokerId, incarnation: u64) {
         self.leaders.note_death(broker);
         let groups = self.groups.load();
-        groups.values().for_each(|here| drop(model::spawn(here.member.leader_died(broker, incarnation))));
+        groups.values().for_each(|here| drop(model::spawn(here.member.process_died(broker, incarnation))));
     }
 
     /// Returns the groups that this broker leads, with their terms. The leader lease may have expired already.

@@ -1,13 +1,12 @@
 //! The interface through which other brokers reach this broker's member of a Raft group: a shard or the controller.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use controller::Controller;
 use model::BrokerId;
 use peer::BoxFuture;
 use raft::transport::{Reply, Request};
-use raft::{ChangeError, Group, LogSummary, MemberId, Members, RaftError, StateMachine, Status};
+use raft::{ChangeError, Follower, Group, LogSummary, MemberId, Members, RaftError, StateMachine, Status};
 use tokio::sync::watch;
 
 use crate::leadership::report::Report;
@@ -20,9 +19,9 @@ pub(crate) trait Member: Send + Sync {
     /// Watches the leader and the term.
     fn status(&self) -> watch::Receiver<Status>;
     /// Tells the member that a broker's process is dead.
-    fn leader_died(&self, leader: BrokerId, incarnation: u64) -> BoxFuture<()>;
-    /// At the leader: returns the other members that have had all its entries within this time.
-    fn keeping_up(&self, within: Duration) -> Vec<MemberId>;
+    fn process_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<()>;
+    /// At the leader: returns the other members.
+    fn followers(&self) -> Vec<Follower>;
     /// Returns the members of the group.
     fn members(&self) -> Members;
     /// Returns the member's last entry and the voters that it knows.
@@ -44,13 +43,13 @@ impl<S: StateMachine> Member for Group<S> {
         Group::status(self)
     }
 
-    fn leader_died(&self, leader: BrokerId, incarnation: u64) -> BoxFuture<()> {
+    fn process_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<()> {
         let group = self.clone();
-        Box::pin(async move { group.leader_died(leader, incarnation).await })
+        Box::pin(async move { group.process_died(broker, incarnation).await })
     }
 
-    fn keeping_up(&self, within: Duration) -> Vec<MemberId> {
-        self.followers().into_iter().filter(|it| it.keeps_up(within)).map(|it| it.member).collect()
+    fn followers(&self) -> Vec<Follower> {
+        Group::followers(self)
     }
 
     fn members(&self) -> Members {
@@ -91,12 +90,12 @@ impl Member for Controller {
         Controller::status(self)
     }
 
-    fn leader_died(&self, leader: BrokerId, incarnation: u64) -> BoxFuture<()> {
-        Member::leader_died(&*self.group(), leader, incarnation)
+    fn process_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<()> {
+        Member::process_died(&*self.group(), broker, incarnation)
     }
 
-    fn keeping_up(&self, within: Duration) -> Vec<MemberId> {
-        self.group().keeping_up(within)
+    fn followers(&self) -> Vec<Follower> {
+        self.group().followers()
     }
 
     fn members(&self) -> Members {

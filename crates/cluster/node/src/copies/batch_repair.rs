@@ -44,7 +44,7 @@ pub(super) const READ_BYTES: usize = 1 << 20;
 pub(super) const MAX_HOLE_BYTES: usize = 64 << 20;
 
 /// The reason why intact batches of another replica can't be used.
-pub(super) const DOES_NOT_FIT: &str = "the intact batches do not fit into the segment";
+pub const DOES_NOT_FIT: &str = "the intact batches do not fit into the segment";
 
 /// A request for batches from another replica. It is encoded as an array without field names, so the fields and their
 /// order must not change.
@@ -196,16 +196,17 @@ impl<'a> Repair<'a> {
     }
 
     async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {
-        let mut has_closed = false;
+        let (mut has_closed, mut failure) = (false, String::new());
         for hole in holes {
             // The cause may have passed, or the page cache may still have an intact copy.
             let is_readable_here = self.fill_in_place(hole.start, self.node.id()).await.is_ok();
-            has_closed |= is_readable_here || self.close_hole(hole.start).await.is_ok();
+            has_closed |= is_readable_here || self.close_hole(hole.start).await.map_err(|why| failure = why).is_ok();
         }
         if has_closed {
             self.at_offset(holes[0].start.from, PartitionLog::fence_corruption).await
         } else {
-            self.rewrite(holes, &[]).await
+            // Batches that would fit may have failed for another reason.
+            self.rewrite(holes, &[]).await.map_err(|reason| if reason == DOES_NOT_FIT { failure } else { reason })
         }
     }
 

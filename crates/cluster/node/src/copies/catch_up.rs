@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use journal::Journal;
 use model::{BrokerId, Mutex, PartitionId, RaftGroupId, TopicId};
 use peer::Message;
 use raft::{CatchUp, Fetching, MemberId};
@@ -50,6 +51,7 @@ fn is_urgent(report: Option<&Report>) -> bool {
 /// Fetches the snapshot that a shard's leader has offered to this broker.
 pub(crate) struct PeerCatchUp {
     links: Weak<Links>,
+    journal: Journal,
     disk_space: Arc<DiskSpace>,
     extra_retained_bytes: u64,
 }
@@ -58,6 +60,7 @@ impl PeerCatchUp {
     pub(crate) fn of(node: &Node) -> Arc<dyn CatchUp> {
         Arc::new(PeerCatchUp {
             links: Arc::downgrade(&node.links),
+            journal: node.journal.clone(),
             disk_space: node.disk_space.clone(),
             extra_retained_bytes: node.sizes.extra_retained_bytes,
         })
@@ -71,6 +74,10 @@ impl CatchUp for PeerCatchUp {
         let is_needed =
             |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
         self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
+    }
+
+    fn awaits_checkpoint(&self) -> bool {
+        self.disk_space.awaits_checkpoint(&self.journal)
     }
 
     /// Most of the free space is left to the segments.

@@ -48,7 +48,7 @@ impl Node {
         let is_full = self.disk_space.is_full();
         let rejects_writes = is_full
             || self.journal.failed()
-            || self.disk_space.is_behind(self.journal.live_bytes())
+            || self.disk_space.is_behind(&self.journal)
             || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
         Condition {
             rejects_writes,

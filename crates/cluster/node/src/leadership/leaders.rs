@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::{BrokerId, Mutex, RaftGroupId, RwLock};
-use raft::{MemberId, Members};
+use raft::{FIRST_ELECTED_TERM, MemberId, Members};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -29,9 +29,6 @@ pub struct Lead {
     /// The time since which the leader no longer reports that it leads.
     pub(crate) resigned_at: Option<Instant>,
 }
-
-/// The term in which a new group elects its first leader.
-const FIRST_TERM: u64 = 2;
 
 /// The time for which a leader takes all voters to be in sync after a restart of the whole group. One that is up to date
 /// proves that within two heartbeats.
@@ -107,7 +104,7 @@ impl Leaders {
         if inherited.get(&group).is_none_or(|it| it.term != term) {
             let before = self.of(group).map_or_else(|| [].into(), |before| before.in_sync);
             let in_sync = all.into_iter().filter(|it| before.is_empty() || before.contains(&it.broker())).collect();
-            let time = if before.is_empty() && term > FIRST_TERM { RESTART_GRACE.min(lag) } else { lag };
+            let time = if before.is_empty() && term > FIRST_ELECTED_TERM { RESTART_GRACE.min(lag) } else { lag };
             inherited.insert(group, InheritedInSync { term, at: Instant::now(), time, in_sync });
         }
         let InheritedInSync { at, time, in_sync, .. } = &inherited[&group];

@@ -132,8 +132,8 @@ fn log_change(command: &Command) {
 /// Executes those of the `wanted` leadership transfers in which this broker is the current leader.
 async fn transfer_leadership(node: &Node, wanted: Vec<LeadershipTransfer>) {
     let is_close = |it: &LeadershipTransfer| {
-        let close = node.links.member(it.shard).map(|member| member.keeping_up(MAX_SUCCESSOR_DELAY));
-        close.into_iter().flatten().any(|member| member.broker() == it.to)
+        let mut followers = node.links.member(it.shard).into_iter().flat_map(|member| member.followers());
+        followers.any(|follower| follower.member.broker() == it.to && follower.keeps_up(MAX_SUCCESSOR_DELAY))
     };
     for LeadershipTransfer { shard, to, .. } in wanted.into_iter().filter(|it| it.from == node.id() && is_close(it)) {
         tracing::info!(%shard, %to, "leadership of a shard is transferred, for balance");

@@ -137,7 +137,7 @@ mod tests {
     use model::BrokerId;
     use peer::BoxFuture;
     use raft::transport::{Reply, Request};
-    use raft::{RaftError, Status};
+    use raft::{Follower, RaftError, Status};
     use tokio::sync::watch;
     use tokio::time::Instant;
 
@@ -159,11 +159,11 @@ mod tests {
             watch::channel(Status::default()).1
         }
 
-        fn leader_died(&self, _: BrokerId, _: u64) -> BoxFuture<()> {
+        fn process_died(&self, _: BrokerId, _: u64) -> BoxFuture<()> {
             Box::pin(async {})
         }
 
-        fn keeping_up(&self, _: Duration) -> Vec<MemberId> {
+        fn followers(&self) -> Vec<Follower> {
             Vec::new()
         }
 

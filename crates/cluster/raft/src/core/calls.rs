@@ -85,9 +85,9 @@ impl Running {
         )
     }
 
-    /// See [`Group::leader_died`](crate::Group::leader_died).
-    pub(crate) fn leader_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<'_, ()> {
-        let stand = self.while_it_runs(election::leader_died(&self.raft, &self.shared, broker.0, incarnation));
+    /// See [`Group::process_died`](crate::Group::process_died).
+    pub(crate) fn process_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<'_, ()> {
+        let stand = self.while_it_runs(election::process_died(&self.raft, &self.shared, broker.0, incarnation));
         Box::pin(async move { stand.await.unwrap_or_default() })
     }
 
@@ -144,9 +144,12 @@ async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Re
         Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,
         Request::Append(append) => {
-            let applied_end = shared.count_received(&append.entries);
+            let (applied_end, is_heartbeat) = (shared.count_received(&append.entries), append.entries.is_empty());
             let reply = full_disk::append(raft, shared, append).await?;
             shared.wait_for_apply(applied_end).await?;
+            if !is_heartbeat {
+                shared.wait_for_checkpoint().await;
+            }
             reply
         }
         Request::TransferLeadership(transfer) => {

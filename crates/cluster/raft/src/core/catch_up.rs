@@ -67,8 +67,8 @@ pub(super) async fn purge(
 
 /// Returns true if a follower has needed this leader's state, and still runs. It is silent while it installs a large state.
 fn is_catching_up(follower: &Follower) -> bool {
-    let runs = follower.heard > follower.died && follower.heard.is_some_and(|at| at.elapsed() < OFFER_LIFETIME);
-    runs && follower.offered_end.is_some()
+    let runs = follower.has_answered() && follower.heard.is_some_and(|at| at.elapsed() < OFFER_LIFETIME);
+    runs && follower.has_needed_state()
 }
 
 /// Purges the entries that this leader no longer sends (`SharedMember::given_up`) as soon as possible, because openraft

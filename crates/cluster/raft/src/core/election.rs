@@ -30,8 +30,8 @@ const LAST_ENTRY_TIMEOUT: Duration = Duration::from_millis(50);
 /// as many and a lower id.
 const ELECTION_DELAY: Duration = Duration::from_millis(100);
 
-/// The head start of a new group's preferred leader, which may start its replica later than the others. Each founder votes
-/// for itself in term 1, so the winner of term 2 would otherwise be the one whose random delay ends first.
+/// The head start of a new group's preferred leader, which may start its replica later than the others. The winner of
+/// the [first election](crate::FIRST_ELECTED_TERM) would otherwise be the one whose random delay ends first.
 const HEAD_START: Duration = Duration::from_millis(1800);
 
 /// The interval at which the preferred leader asks if the other founders have started.
@@ -161,7 +161,7 @@ fn call_voters(
 /// The leader's appends carry its incarnation. So a late report of a death can't disturb a broker that has restarted
 /// and was elected again. Even if the report is wrong, Raft's usual rules on terms and majorities decide who leads and
 /// which entries survive.
-pub(super) async fn leader_died(raft: &Raft, shared: &Arc<SharedMember>, broker: i32, incarnation: u64) {
+pub(super) async fn process_died(raft: &Raft, shared: &Arc<SharedMember>, broker: i32, incarnation: u64) {
     shared.progress.lock().note_death(broker, Instant::now());
     let Some(gone) = shared.dead_leader(incarnation).filter(|term_vote| term_vote.candidate.broker == broker) else {
         return;

@@ -74,7 +74,7 @@ impl Progress {
             } else if has < log.start {
                 // It must copy the state, and is out of sync until it also has the entries after that.
                 (reached.caught_up, reached.mark) = (None, None);
-            } else if follower.heard <= reached.died {
+            } else if !follower.has_answered() {
                 reached.mark = None; // the next process must reach the end that the log has when it returns
             } else if let Some((marked, _)) = reached.mark.filter(|(_, marked_end)| has >= *marked_end) {
                 reached.caught_up = reached.caught_up.max(Some(marked));

@@ -51,6 +51,8 @@ pub(crate) struct Switchboard {
     late: Mutex<BTreeMap<i32, Duration>>,
     /// The brokers that have space only for entries that are not committed yet.
     pub(crate) full: Mutex<BTreeSet<i32>>,
+    /// The brokers whose journals are nearly full.
+    pub(crate) awaiting_checkpoint: Mutex<BTreeSet<i32>>,
 }
 
 /// The maximum number of appends and bytes that were in flight at once.
@@ -110,6 +112,10 @@ impl CatchUp for MemberTransport {
         !are_committed || !self.0.full.lock().contains(&self.1.broker)
     }
 
+    fn awaits_checkpoint(&self) -> bool {
+        self.0.awaiting_checkpoint.lock().contains(&self.1.broker)
+    }
+
     fn fetch(&self, _: RaftGroupId, from: MemberId, _: u64, offer: Bytes) -> Fetching {
         let MemberTransport(board, me, disk) = self;
         let (board, me, disk) = (board.clone(), me.broker, disk.clone());
@@ -141,6 +147,9 @@ impl Transport for MemberTransport {
         let MemberTransport(board, from, _) = self;
         let (board, from) = (board.clone(), from.broker);
         board.calls.lock().push((from, to.broker, kind(&request)));
+        if let Request::Append(append) = &request {
+            assert!(append.committed.is_none_or(|id| id.term <= append.term_vote.term), "a later leader's commit");
+        }
         let in_flight = InFlight::new(&board, &request);
         let (head, parts) = encode_request(group, to, &request);
         let mut frame = BytesMut::from(head);

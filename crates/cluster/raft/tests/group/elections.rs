@@ -101,7 +101,7 @@ async fn a_living_leader_is_not_replaced_because_one_member_takes_it_for_dead() 
         let mistaken = old % 3 + 1;
         sleep(Duration::from_millis(seed * 37)).await;
         cluster.board.part(old, mistaken);
-        cluster.group(mistaken).leader_died(BrokerId(old), cluster.life(old)).await;
+        cluster.group(mistaken).process_died(BrokerId(old), cluster.life(old)).await;
         assert!(!only_one_answers(&cluster, old).await, "seed {seed}");
         assert_eq!(cluster.leader().await, (old, before), "seed {seed}");
         cluster.stop().await;
@@ -267,7 +267,7 @@ async fn when_a_leaders_process_is_known_to_be_dead_another_leads_immediately() 
         let life = cluster.life(old);
         cluster.cut_power(old, seed).await;
         let cut = Instant::now();
-        let gone = cluster.brokers.values().map(|broker| broker.group.leader_died(BrokerId(old), life));
+        let gone = cluster.brokers.values().map(|broker| broker.group.process_died(BrokerId(old), life));
         futures::future::join_all(gone).await;
         let (new, after) = cluster.leader().await;
         worst = worst.max(cut.elapsed());
@@ -292,7 +292,7 @@ async fn of_two_who_know_that_the_leader_is_gone_the_one_that_has_more_leads() {
         let life = cluster.life(old);
         cluster.cut_power(old, seed).await;
         let cut = Instant::now();
-        let gone = cluster.brokers.values().map(|broker| broker.group.leader_died(BrokerId(old), life));
+        let gone = cluster.brokers.values().map(|broker| broker.group.process_died(BrokerId(old), life));
         futures::future::join_all(gone).await;
         assert_eq!(cluster.leader().await.0, ahead, "seed {seed}");
         assert!(cut.elapsed() < Duration::from_millis(300), "seed {seed}: {:?}", cut.elapsed());
@@ -319,7 +319,7 @@ async fn late_news_of_a_death_does_not_bring_down_the_next_life() {
     let before = cluster.leader().await;
     assert_eq!(before.0, old);
     for broker in cluster.brokers.values() {
-        broker.group.leader_died(BrokerId(old), life).await;
+        broker.group.process_died(BrokerId(old), life).await;
     }
     sleep(Duration::from_secs(2)).await;
     assert_eq!(cluster.leader().await, before);

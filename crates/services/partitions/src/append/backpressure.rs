@@ -4,10 +4,8 @@
 //! next checkpoint would take seconds, and the journal would meanwhile grow until requests are rejected.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use node::Node;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
@@ -19,34 +17,6 @@ const MAX_BACKLOG_BYTES: u64 = 64 << 20;
 /// The maximum delay of a request. If the disk hangs, requests go on to fill the journal, and then get an error.
 const MAX_DELAY: Duration = Duration::from_secs(2);
 
-/// The state that delayed requests wait for.
-#[derive(Default)]
-pub struct Backpressure {
-    checkpointed_bytes: AtomicU64,
-    progress: Notify,
-}
-
-impl Backpressure {
-    /// Records the end of a checkpoint, and lets delayed requests look at the journal again. `written_bytes` are those of the
-    /// journal when the checkpoint began.
-    pub fn checkpointed(&self, written_bytes: u64) {
-        self.checkpointed_bytes.store(written_bytes, Ordering::Relaxed);
-        self.progress.notify_waiters();
-    }
-
-    /// Returns the bytes that the journal had written when the last finished checkpoint began.
-    pub fn checkpointed_bytes(&self) -> u64 {
-        self.checkpointed_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Returns the bytes of the journal that are older than the last checkpoint, which therefore could not free them.
-    pub fn held_bytes(&self, node: &Node) -> u64 {
-        let journal = &node.journal;
-        let new_bytes = journal.written_bytes().saturating_sub(self.checkpointed_bytes());
-        journal.live_bytes().saturating_sub(new_bytes)
-    }
-}
-
 /// Waits until the disk has caught up, and returns the time that this has taken.
 pub async fn wait_for_disk(service: &Partitions) -> Duration {
     if !is_disk_behind(service) {
@@ -55,7 +25,7 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
     let begun = Instant::now();
     let caught_up = async {
         loop {
-            let (progress, freed) = (service.backpressure.progress.notified(), service.journal.freed());
+            let (progress, freed) = (service.disk_space.progress.notified(), service.journal.freed());
             if !is_disk_behind(service) {
                 return;
             }
@@ -71,9 +41,8 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
 }
 
 fn is_disk_behind(service: &Partitions) -> bool {
-    let held_bytes = service.backpressure.held_bytes(service);
     service.files.write_back().backlog_bytes() > MAX_BACKLOG_BYTES
-        || service.disk_space.awaits_checkpoint(service.journal.live_bytes(), held_bytes)
+        || service.disk_space.awaits_checkpoint(&service.journal)
 }
 
 /// Writes segments back to the disk until the broker stops.
@@ -89,7 +58,7 @@ pub async fn write_back(service: Arc<Partitions>) {
         }
         let shared = service.clone();
         let write = move || {
-            let progressed = || shared.backpressure.progress.notify_waiters();
+            let progressed = || shared.disk_space.progress.notify_waiters();
             shared.files.write_back().run(&*shared.env.disk, progressed);
         };
         service.env.blocking(write).await;

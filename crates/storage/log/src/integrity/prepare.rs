@@ -8,11 +8,24 @@ use std::sync::atomic::Ordering;
 
 use disk::Open;
 
-use crate::LogError;
 use crate::log_state::{Leftover, SharedLog};
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::Segment;
 use crate::write::flush::Cause;
+use crate::{LogError, PartitionLog};
+
+impl PartitionLog {
+    /// Compares the files with the description now, unless a reader or an append has done so. Blocks.
+    pub fn prepare(&self) -> Result<(), LogError> {
+        self.shared.prepare_once()
+    }
+
+    /// Returns the base offsets of the segments whose files were missing or too short at that comparison, but only once.
+    pub fn take_short_segments(&self) -> Vec<i64> {
+        let take = |segment: &mut Segment| std::mem::take(&mut segment.was_short).then_some(segment.info.base_offset);
+        self.shared.state().segments.iter_mut().filter_map(take).collect()
+    }
+}
 
 impl SharedLog {
     /// Prepares the log for a reader. Takes `write_lock` only at the first use.
@@ -25,7 +38,7 @@ impl SharedLog {
 
     /// Compares the files with the description. Undescribed files are removed, unless they may come from appends after
     /// the checkpoint. Such files, and bytes beyond the described length of a file, are recorded as
-    /// [leftovers](Leftover).
+    /// [leftovers](Leftover). A lost directory is created again, so that the journal can be replayed into it.
     ///
     /// Nothing is synced here: after a crash this function runs again.
     pub(crate) fn prepare(&self, write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
@@ -35,6 +48,10 @@ impl SharedLog {
         let disk = self.files.disk();
         let entries = match disk.list(&self.dir) {
             Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound && self.should_have_files() => {
+                self.make_dir()?;
+                Vec::new()
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 self.state().drop_buffer(&self.files.buffer_memory); // index entries without their files
                 self.prepared.store(true, Ordering::Release);
@@ -80,15 +97,22 @@ impl SharedLog {
         }
         let mut state = self.state();
         state.has_dir = true;
-        // If the log has no segments, the process that created the directory may have died before syncing the parent
-        // directory.
-        state.new_dir |= segments.is_empty();
+        // The process that created the directory may have died before syncing the parent directory.
+        state.new_dir |= segments.is_empty() || segments.iter().any(|segment| segment.was_short);
         state.segments = segments;
         state.leftovers = leftovers;
         drop(state);
         self.prepared.store(true, Ordering::Release);
         self.try_to_write_buffer(write_lock, Cause::Flush); // the index entries from the manifest
         Ok(())
+    }
+
+    /// Returns true if the newest segment should have files on the disk.
+    pub(crate) fn should_have_files(&self) -> bool {
+        let state = self.state();
+        let is_written = state.has_dir || state.active_in_files().is_some_and(|it| it.info.log_bytes > 0);
+        let is_local = state.segments.last().is_some_and(|segment| segment.info.object.is_none());
+        is_written && is_local && !self.deleted.load(Ordering::Acquire)
     }
 
     /// Returns true if a file is longer than described. If it is too short, marks the segment: the next append starts a
@@ -99,7 +123,7 @@ impl SharedLog {
             tracing::warn!(file = %file.display(), bytes, described, "a file is shorter than at the last checkpoint");
             match kind {
                 // Readers would not find a batch that is appended after the missing bytes.
-                Kind::Log => segment.info.sealed = true,
+                Kind::Log => (segment.info.sealed, segment.was_short) = (true, true),
                 Kind::OffsetIndex | Kind::TimeIndex => segment.needs_indexes = true,
             }
         }

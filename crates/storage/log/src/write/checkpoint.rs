@@ -197,8 +197,7 @@ impl SyncJob {
 
 /// Returns the error for a file that something else has removed. Only a replay of the journal can write its new records again.
 fn removed(path: &Path) -> LogError {
-    let reason = "the file was removed, and must be put back unless you delete its topic";
-    LogError::sync(path)(io::Error::new(ErrorKind::NotFound, reason))
+    LogError::sync(path)(io::Error::new(ErrorKind::NotFound, "the file was removed"))
 }
 
 impl Drop for SyncJob {

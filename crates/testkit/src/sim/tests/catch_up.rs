@@ -27,11 +27,17 @@ struct Copying {
     context: Context,
     topic: Arc<Topic>,
     leader: Arc<Node>,
+    copier: Arc<Node>,
     other_follower: Arc<Node>,
 }
 
 async fn copying() -> Copying {
+    copying_with("durability=fsync").await
+}
+
+async fn copying_with(setting: &str) -> Copying {
     let settings = [
+        setting,
         "journal.checkpoint.bytes=1048576",
         "catch.up.max.bytes.per.second=1048576",
         "auto.leader.rebalance.enable=false",
@@ -47,7 +53,7 @@ async fn copying() -> Copying {
         until("written", async || accepts(&context, &topic, 256 << 10).await).await;
     }
     assert!(start_all(&context, slice::from_ref(&followers[0]), "after a stop").await);
-    Copying { context, topic, leader, other_follower: followers[1].clone() }
+    Copying { context, topic, leader, copier: followers[0].clone(), other_follower: followers[1].clone() }
 }
 
 async fn accepts(context: &Context, topic: &Topic, bytes: usize) -> bool {
@@ -94,15 +100,45 @@ fn a_leader_retains_what_is_written_during_a_copy_within_its_limits() {
     }
 }
 
+/// A follower delays its replies above 14 MiB, and the leader has up to 4 MiB in flight.
+#[test]
+fn the_entries_after_a_copy_wait_for_slow_checkpoints() {
+    in_simulated_time(1, async {
+        // In relaxed mode, slow syncs don't slow the journal.
+        let Copying { context, topic, copier, .. } = copying_with("durability=relaxed").await;
+        until("copying", async || status(&context).await.contains("has copied 2 of")).await;
+        for _ in 0..20 {
+            assert!(!join_all((0..8).map(|_| accepts(&context, &topic, 256 << 10))).await.contains(&false));
+        }
+        let (broker, mut largest_mib) = (copier.broker().unwrap(), 0);
+        let (journal, end) = (&broker.journal, Instant::now() + 2 * AT_THE_LIMIT);
+        while Instant::now() < end {
+            if journal.written_bytes() > 1 << 20 {
+                copier.set_sync_time(Duration::from_millis(300)); // only now, since it would slow the copy too
+            }
+            largest_mib = largest_mib.max(journal.live_bytes() >> 20);
+            assert!(!broker.disk_space.is_behind(journal), "{largest_mib}");
+            sleep(Duration::from_millis(2)).await;
+        }
+        let written_mib = journal.written_bytes() >> 20;
+        assert!((14..=18).contains(&largest_mib) && written_mib > 20, "{largest_mib} of {written_mib} MiB");
+    });
+}
+
 #[test]
 fn a_broker_that_copies_is_not_in_sync_after_a_restart_of_all() {
     in_simulated_time(1, async {
         let Copying { context, .. } = copying().await;
         all_down(context.fleet.nodes(), Down::Kill).await;
         assert!(start_all(&context, context.fleet.nodes(), "together").await);
-        sleep(AT_THE_LIMIT / 4).await;
-        let topics = metadata(&context, &context.fleet.addresses()[0]).await.topics;
-        assert_eq!(topics.iter().find(|it| !it.is_internal).unwrap().partitions[0].isr_nodes.len(), 2);
+        until("copying", async || status(&context).await.contains("is catching up")).await;
+        let end = Instant::now() + AT_THE_LIMIT / 2;
+        while Instant::now() < end {
+            sleep(Duration::from_millis(200)).await;
+            let topics = metadata(&context, &context.fleet.addresses()[0]).await.topics;
+            let in_sync = &topics.iter().find(|it| !it.is_internal).unwrap().partitions[0].isr_nodes;
+            assert!(in_sync.len() == 2, "{in_sync:?}, {:?} before the end", end - Instant::now());
+        }
     });
 }
 
@@ -124,7 +160,7 @@ fn status_shows_the_progress_of_a_copy_and_a_higher_limit_applies_immediately() 
 fn a_copy_that_a_majority_needs_has_no_limit_and_status_advises_no_repair() {
     for is_leader_killed in [true, false] {
         in_simulated_time(1, async {
-            let Copying { context, topic, leader, other_follower } = copying().await;
+            let Copying { context, topic, leader, other_follower, .. } = copying().await;
             if is_leader_killed { leader } else { other_follower }.down(Down::Kill).await;
             let mut advice = String::new();
             // The copy without a limit may begin and end during one attempt to write.
