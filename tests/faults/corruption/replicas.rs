@@ -32,8 +32,12 @@ struct Setup {
 
 impl Setup {
     fn start(launch: Launch) -> Self {
-        let launch = launch.set("group.initial.rebalance.delay.ms", 0).set("broker.session.timeout.ms", 2000);
-        Setup { cluster: Cluster::start_as(&vec![launch.set("shards.per.broker", 1); 3]).unwrap() }
+        Self::start_as([launch.clone(), launch.clone(), launch])
+    }
+
+    fn start_as(launches: [Launch; 3]) -> Self {
+        let quick = |it: Launch| it.set("group.initial.rebalance.delay.ms", 0).set("broker.session.timeout.ms", 2000);
+        Setup { cluster: Cluster::start_as(&launches.map(|it| quick(it).set("shards.per.broker", 1))).unwrap() }
     }
 
     fn tidelog(&self, arguments: &str) -> Program {
@@ -205,6 +209,30 @@ fn a_loss_is_not_advised_or_accepted_while_an_offline_replica_may_be_intact() {
     setup.cluster.broker(3).restart().unwrap();
     setup.wait_until_healthy();
     setup.assert_reads("kept", 0..2 * BATCHES);
+}
+
+#[test]
+fn an_empty_directory_is_advised_only_once_all_replicas_are_known_to_be_compacted_differently() {
+    let launch = Broker::launch().set("log.cleaner.backoff.ms", 100).set("log.scrub.interval.ms", 0);
+    let mut setup = Setup::start_as([launch.clone().set("log.cleaner.enable", false), launch.clone(), launch]);
+    setup.tidelog("topic create kept --replication-factor 3 --set cleanup.policy=compact").run();
+    let producer = producer(&setup.cluster.addresses(), &[]);
+    for offset in 0..5 {
+        if offset == 4 {
+            setup.tidelog("topic alter kept --set segment.ms=1").run();
+        }
+        producer.send(BaseRecord::to("kept").partition(0).key("key").payload(&value(offset))).unwrap();
+        acknowledged(&producer);
+    }
+    for id in [2, 3] {
+        let is_compacted = || position_of(&setup.place(id, "kept", 3).0, value(1).as_bytes()).is_none();
+        setup.until(|| is_compacted().then_some(()).ok_or(format!("broker {id} has not compacted")));
+    }
+    setup.cluster.broker(2).stop().unwrap();
+    evict(&setup.corrupt(1, "kept", 1));
+    setup.status_with(&["kept-0 are corrupt", "start any offline brokers", "broker 3: the intact batches do not fit"]);
+    setup.cluster.broker(2).restart().unwrap();
+    setup.status_with(&["the other replicas have them", "start this one with an empty data directory"]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use journal::Journal;
 use log::FileCache;
 use model::BrokerId;
 use raft::MemberId;
-use shard::DiskSpace;
+use shard::{DiskSpace, JournalLimit};
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
@@ -76,6 +76,8 @@ pub struct Node {
     pub(crate) segment_wait: model::Mutex<SegmentWait>,
     /// The free space that records may use.
     pub disk_space: Arc<DiskSpace>,
+    /// The size that the journal may reach.
+    pub journal_limit: Arc<JournalLimit>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.
     pub(crate) controller_conflict: Stop,
     /// The signal that stops the background work.

@@ -13,7 +13,7 @@ use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, HostPort, RaftGroupId};
 use raft::MemberId;
-use shard::{DiskSpace, sweep};
+use shard::{DiskSpace, JournalLimit, sweep};
 use tokio::time::timeout;
 
 use crate::bucket_access::BucketAccess;
@@ -131,7 +131,7 @@ impl Node {
         if let Some(bucket) = &bucket {
             files.set_bucket(bucket.clone(), memory.bucket_cache_bytes);
         }
-        let disk_space = DiskSpace::new(env.disk.clone(), dir.clone(), sizes.reserve_bytes, sizes.max_journal_bytes());
+        let disk_space = DiskSpace::new(env.disk.clone(), dir.clone(), sizes.reserve_bytes);
         disk_space.measure(&journal, &files);
         let node = Arc::new(Node {
             topics: Topics::new(settings.clone()),
@@ -144,6 +144,7 @@ impl Node {
             lease: PauseLease::default(),
             segment_wait: model::Mutex::default(),
             disk_space: Arc::new(disk_space),
+            journal_limit: Arc::new(JournalLimit::new(journal.clone(), sizes.max_journal_bytes())),
             controller_conflict: Stop::default(),
             stop: Stop::default(),
             untrusted: UntrustedReplicas::default(),

@@ -82,6 +82,6 @@ pub use group::{Group, Proposal};
 pub use journal::EntryId;
 pub use member_id::MemberId;
 pub use members::{Follower, LeaderProcess, LogProgress, LogSummary, Members};
-pub use state_machine::{Applied, CatchUp, Conflict, Fetching, Kept, StateMachine};
+pub use state_machine::{Admitting, Applied, CatchUp, Conflict, Fetching, Kept, StateMachine};
 pub use status::Status;
 pub use transport::Transport;

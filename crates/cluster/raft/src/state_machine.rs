@@ -28,6 +28,9 @@ pub type Kept = Box<dyn Send>;
 /// The future of a [`CatchUp::fetch`].
 pub type Fetching = BoxFuture<'static, io::Result<Kept>>;
 
+/// The future of a [`CatchUp::admit`]. Its result is `None` without space, or a guard that is dropped once the entries are written.
+pub type Admitting<'a> = BoxFuture<'a, Option<Box<dyn Send + 'a>>>;
+
 /// The error inside the `io::Error` of a [`CatchUp::fetch`] whose offer lacks a part of this member's state. The member then
 /// [stops](crate::Group::is_contradicted).
 #[derive(Debug, thiserror::Error)]
@@ -45,16 +48,10 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
     /// what it has already. The future is dropped when the member has to take a different state.
     fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching;
 
-    /// Returns true if this follower may store `bytes` of new proposals. If it may not, and the other members commit them,
-    /// the leader offers its state instead. Must not block.
-    fn has_space(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> bool {
-        true
-    }
-
-    /// Returns true if this follower should delay its replies, because its journal is nearly full until a checkpoint ends.
-    /// Must not block.
-    fn awaits_checkpoint(&self) -> bool {
-        false
+    /// Reserves space for `bytes` of new proposals on this follower, and may wait for it for some seconds. If there is none, and
+    /// the other members commit them, the leader offers its state instead.
+    fn admit(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> Admitting<'_> {
+        Box::pin(async { Some(Box::new(()) as _) })
     }
 
     /// Returns the bytes that this leader may retain for a member that is catching up, in addition to

@@ -1,4 +1,4 @@
-//! Rejects records while the disk has too little free space, or the journal is too large.
+//! Rejects records while the disk has too little free space.
 //!
 //! A committed entry must be applied, so a broker takes only batches that will fit. A leader leaves the whole reserve free,
 //! and its clients get an error that they retry. A follower leaves half of it, since it fills up a moment before or after a
@@ -17,58 +17,37 @@ use log::FileCache;
 use model::Mutex;
 use tokio::sync::Notify;
 
-/// The disk space and journal size that decide if produce is admitted. The free space is measured now and then.
+/// The disk space that decides if produce is admitted. The free space is measured now and then.
 pub struct DiskSpace {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// The bytes that produce requests must leave free (`disk.reserve.bytes`). The reserve has space to write all
     /// in-flight proposals to their segments, and for the next journal file and a checkpoint.
     reserve_bytes: u64,
-    /// The size of the journal's live entries above which produce requests are rejected.
-    max_live_bytes: u64,
     /// True while the disk has too little free space.
     full: AtomicBool,
     /// The [journal's error](Journal::file_error) at the last measurement. It is treated like a full disk.
     journal_error: Mutex<Option<String>>,
-    /// True while the journal is too large.
-    behind: AtomicBool,
     /// The free bytes at the last measurement, less those that were admitted since. Without this count, the writes to a
     /// fast disk between two measurements could exceed the reserve.
     free_bytes: AtomicU64,
-    checkpointed_bytes: AtomicU64,
     /// Notifies one listener that the disk has become full.
     pub became_full: Notify,
-    /// Notifies all requests that wait for the disk of a finished checkpoint or write-back.
-    pub progress: Notify,
 }
 
 impl DiskSpace {
     /// Creates the state for the disk of `dir`. Nothing is admitted before the first [measurement](Self::measure).
-    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, reserve_bytes: u64, max_live_bytes: u64) -> Self {
-        let (full, journal_error, behind, free_bytes, checkpointed_bytes, became_full, progress) = Default::default();
-        DiskSpace {
-            disk,
-            dir,
-            reserve_bytes,
-            max_live_bytes,
-            full,
-            journal_error,
-            behind,
-            free_bytes,
-            checkpointed_bytes,
-            became_full,
-            progress,
-        }
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, reserve_bytes: u64) -> Self {
+        let (full, journal_error, free_bytes, became_full) = Default::default();
+        DiskSpace { disk, dir, reserve_bytes, full, journal_error, free_bytes, became_full }
     }
 
-    /// Reserves space for `bytes` that a leader proposes. `live_bytes` is the size of the journal's live entries.
+    /// Reserves space for `bytes` that a leader proposes.
     ///
     /// # Errors
     /// The reason, if there is no space.
-    pub fn admit(&self, live_bytes: u64, bytes: usize) -> Result<(), String> {
-        if self.exceeds_limit(live_bytes) {
-            Err(format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20))
-        } else if self.is_full() || !self.take(bytes, self.reserve_bytes) {
+    pub fn admit(&self, bytes: usize) -> Result<(), String> {
+        if self.is_full() || !self.take(bytes, self.reserve_bytes) {
             Err(match &*self.journal_error.lock() {
                 Some(_) => "the broker's journal can't make its next file".to_owned(),
                 None => format!("less than {} MiB are free on the broker's disk", self.reserve_bytes >> 20),
@@ -96,52 +75,6 @@ impl DiskSpace {
     /// Returns true if less than half of the reserve is free. The rest is for deletions.
     pub fn is_exhausted(&self) -> bool {
         self.free_bytes() < self.reserve_bytes / 2
-    }
-
-    /// Returns true if the journal is so large that no write is admitted. The entries that are in flight to a follower may
-    /// exceed the limit until the next checkpoint. That counts only once a write has been rejected.
-    pub fn is_behind(&self, journal: &Journal) -> bool {
-        let is_temporary = !self.behind.load(Ordering::Relaxed) && self.awaits_checkpoint(journal);
-        !is_temporary && self.exceeds_limit(journal.live_bytes())
-    }
-
-    fn exceeds_limit(&self, live_bytes: u64) -> bool {
-        let behind = live_bytes > self.max_live_bytes;
-        if behind != self.behind.load(Ordering::Relaxed) && behind != self.behind.swap(behind, Ordering::Relaxed) {
-            if behind {
-                tracing::error!(
-                    live_bytes,
-                    "the journal is full; produce requests are rejected until a checkpoint frees it"
-                )
-            } else {
-                tracing::info!("checkpoints have freed the journal")
-            }
-        }
-        behind
-    }
-
-    /// Records the end of a checkpoint. `written_bytes` are those of the journal when the checkpoint began.
-    pub fn checkpointed(&self, written_bytes: u64) {
-        self.checkpointed_bytes.store(written_bytes, Ordering::Relaxed);
-        self.progress.notify_waiters();
-    }
-
-    /// Returns the bytes that the journal had written when the last finished checkpoint began.
-    pub fn checkpointed_bytes(&self) -> u64 {
-        self.checkpointed_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Returns the bytes of the journal that are older than the last checkpoint, which therefore could not free them.
-    pub fn held_bytes(&self, journal: &Journal) -> u64 {
-        let new_bytes = journal.written_bytes().saturating_sub(self.checkpointed_bytes());
-        journal.live_bytes().saturating_sub(new_bytes)
-    }
-
-    /// Returns true if the journal is nearly full, and a checkpoint is going to free a good part of it. If too many bytes
-    /// are [held](Self::held_bytes), waiting would only postpone the error.
-    pub fn awaits_checkpoint(&self, journal: &Journal) -> bool {
-        let eighth = self.max_live_bytes / 8;
-        journal.live_bytes() > 7 * eighth && self.held_bytes(journal) < 6 * eighth
     }
 
     /// Counts bytes that will be written twice: to the journal, and to a segment. Returns false if less than `kept_bytes`

@@ -14,7 +14,7 @@
 //! | `producers` | idempotent producers: duplicates, gaps, fencing |
 //! | `transactions`, `transaction_steps`, `committed` | open and aborted transactions; their begin and end; `read_committed` reads |
 //! | `producer_queries` | requests about idempotent producers, which the state machine answers |
-//! | `health`, `disk_space` | rejecting writes while the disk fails; while it is full |
+//! | `health`, `disk_space`, `journal_limit` | rejecting writes while the disk fails; while it is full; while checkpoints are behind |
 //! | `checkpoint`, `pending_checkpoint`, `manifest_keys` | writing the manifest; the changes not yet written; its keys |
 //! | `objects` | segments in the bucket (object storage), and the objects to delete from it |
 //! | `garbage`, `restore` | the removal of old files, and the start from a manifest |
@@ -36,6 +36,7 @@ mod feed;
 mod fsm;
 mod garbage;
 mod health;
+mod journal_limit;
 mod leave;
 mod lifecycle;
 mod limits;
@@ -64,6 +65,7 @@ pub use disk_space::DiskSpace;
 pub use error::ShardError;
 pub use fsm::Machine;
 pub use health::Health;
+pub use journal_limit::{Arriving, JournalLimit};
 pub use leave::{distrust, distrusted, forget, is_left, mark_left, remove_left, trust};
 pub use log::PIECE_BYTES;
 pub use outcome::{AppendResult, Appended, Outcome};

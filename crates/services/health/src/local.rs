@@ -156,7 +156,7 @@ impl Health {
             let what = "the disk is full; produce requests are rejected until there is free space";
             return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
         }
-        self.disk_space.is_behind(&self.journal).then(|| {
+        self.journal_limit.is_full().then(|| {
             let what = "the journal is full; produce requests are rejected until a checkpoint frees it";
             Problem::limited(what, "fix this broker's other problems; if it has none, its disk is too slow")
         })

@@ -33,7 +33,7 @@ impl Schedule {
 
     /// `held_bytes` are those that the checkpoint before the last one could not free.
     pub(crate) fn after_checkpoint(service: &Maintenance, held_bytes: u64) -> Self {
-        let last_bytes = service.disk_space.checkpointed_bytes();
+        let last_bytes = service.journal_limit.checkpointed_bytes();
         let busy_partitions = service.shards.load().values().map(|here| here.shard.busy_partitions()).sum();
         let (sizes, now) = (service.sizes, Instant::now());
         Schedule {
@@ -53,10 +53,10 @@ impl Schedule {
 
     /// Returns true if writes are delayed or rejected, or will be soon, until a checkpoint frees the journal.
     pub(crate) fn is_urgent(&self, service: &Maintenance) -> bool {
-        let (journal, disk_space) = (&service.journal, &service.disk_space);
-        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && disk_space.is_behind(journal);
+        let (journal, limit) = (&service.journal, &service.journal_limit);
+        let is_stuck = self.last_end.elapsed() >= RETRY_BACKOFF && limit.is_full();
         is_stuck
-            || disk_space.awaits_checkpoint(journal)
-            || (journal.out_of_space() && journal.written_bytes() > disk_space.checkpointed_bytes())
+            || limit.awaits_checkpoint()
+            || (journal.out_of_space() && journal.written_bytes() > limit.checkpointed_bytes())
     }
 }

@@ -56,10 +56,10 @@ async fn take_checkpoints(service: &Maintenance) {
         }
         let is_renewal_due = renewed.is_over(service);
         if is_due || is_renewal_due {
-            let held_bytes = service.disk_space.held_bytes(&service.journal);
+            let held_bytes = service.journal_limit.held_bytes();
             let written_bytes = service.journal.written_bytes();
             checkpoint_all(service, &mut troubles).await;
-            service.disk_space.checkpointed(written_bytes);
+            service.journal_limit.checkpointed(written_bytes);
             schedule = Schedule::after_checkpoint(service, held_bytes);
         }
         if is_renewal_due {

@@ -3,13 +3,14 @@
 //! Segments that are missing or too short at the start are repaired like corrupt ones. A directory that disappears later is only
 //! reported. Its new records stay in the journal until a restart, because no checkpoint can write them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{PartitionId, RaftGroupId};
+use model::RaftGroupId;
 use node::Problem;
+use shard::Shard;
 use tokio::time::{Instant, sleep};
 
 use crate::service::Maintenance;
@@ -19,15 +20,6 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// With many partitions, the pause is this many times as long as the check.
 const BACKOFF_FACTOR: u32 = 500;
-
-/// The result of one check.
-#[derive(Default)]
-struct Missing {
-    /// The partition directories, with their shards.
-    dirs: BTreeMap<PathBuf, RaftGroupId>,
-    /// The partitions and base offsets of segments.
-    segments: Vec<(PartitionId, i64)>,
-}
 
 /// Checks the directories until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
@@ -39,34 +31,43 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 }
 
 async fn check_regularly(service: &Arc<Maintenance>) {
-    let mut pause = INTERVAL;
+    let (mut pause, mut compared) = (INTERVAL, BTreeSet::new());
     loop {
         sleep(pause).await;
-        let began = Instant::now();
-        let checker = service.clone();
-        let Missing { dirs, segments } = service.env.blocking(move || check(&checker)).await;
+        for (id, here) in service.shards.load_full().iter() {
+            if compared.insert(*id) {
+                let (checker, shard) = (service.clone(), here.shard.clone());
+                service.env.blocking(move || repair_short_segments(&checker, &shard)).await;
+            }
+        }
+        let (began, checker) = (Instant::now(), service.clone());
+        let dirs = service.env.blocking(move || missing_dirs(&checker)).await;
         pause = INTERVAL.max(began.elapsed().min(Duration::from_millis(100)) * BACKOFF_FACTOR);
         let before = std::mem::replace(&mut *service.missing_dirs.lock(), dirs.clone());
         for dir in dirs.keys().filter(|dir| !before.contains_key(*dir)) {
             let Problem { what, hint, .. } = problem(dir, 0);
             tracing::error!("{what}; {hint}");
         }
-        for (id, offset) in segments {
-            service.node.repair(id, offset).await;
+    }
+}
+
+fn repair_short_segments(service: &Maintenance, shard: &Shard) {
+    for partition in shard.view().all().iter().filter(|partition| partition.is_open()) {
+        partition.log.fence_short_segments().unwrap_or_default(); // reads and the scrub report the error
+        if let Some(range) = partition.log.corrupt_ranges().first() {
+            service.repair_requests.add(partition.id, range.start);
         }
     }
 }
 
-fn check(service: &Maintenance) -> Missing {
-    let mut missing = Missing::default();
+/// Returns the partition directories that were removed, with their shards.
+fn missing_dirs(service: &Maintenance) -> BTreeMap<PathBuf, RaftGroupId> {
+    let mut missing = BTreeMap::new();
     for (shard, here) in service.shards.load_full().iter() {
-        for partition in here.shard.view().all().iter().filter(|partition| partition.is_open()) {
-            let log = &partition.log;
-            log.prepare().unwrap_or_default(); // appends and reads report the error
-            missing.segments.extend(log.take_short_segments().into_iter().map(|offset| (partition.id, offset)));
-            // Files are removed only after their partition is closed, so ask for that again.
-            if log.has_lost_dir() && partition.is_open() {
-                missing.dirs.insert(log.dir().to_owned(), *shard);
+        for partition in here.shard.view().all() {
+            // Files are removed only after their partition is closed, so ask for that last.
+            if partition.log.has_lost_dir() && partition.is_open() {
+                missing.insert(partition.log.dir().to_owned(), *shard);
             }
         }
     }

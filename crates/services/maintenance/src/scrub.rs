@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use log::{LogError, SegmentCheck};
 use model::{PartitionId, TopicName};
-use node::{Problem, RepairState};
+use node::{Problem, RepairError, RepairState};
 use shard::Partition;
 use tokio::time::{Instant, timeout};
 
@@ -259,8 +259,8 @@ impl Maintenance {
                 "no replica has an intact copy: stop the broker and restore the file, or give up only the lost records \
                  with `tidelog topic accept-loss {topic} --partition {index}`"
             ),
-            Some(RepairState::Failed(reason)) if reason.ends_with(node::DOES_NOT_FIT) => format!(
-                "another replica has them, but was compacted differently ({reason}); once no other broker has a problem, \
+            Some(RepairState::Failed(reason @ RepairError::DoesNotFit)) => format!(
+                "the other replicas have them, but {reason}, as after a compaction; once no other broker has a problem, \
                  start this one with an empty data directory, which loses any topic that has no other replica"
             ),
             Some(RepairState::Failed(reason)) => format!(

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
-use crate::copies::repair_requests::RepairState;
+use crate::copies::repair_requests::{RepairError, RepairState};
 use crate::node::Node;
 
 /// The time for which a segment is not scanned again for the same offset, if the scan has failed. It is also the maximum
@@ -42,9 +42,6 @@ pub(super) const READ_BYTES: usize = 1 << 20;
 /// The maximum number of bytes requested to fill one hole. If this many bytes do not reach the end of the hole, the
 /// other replica has different batch boundaries.
 pub(super) const MAX_HOLE_BYTES: usize = 64 << 20;
-
-/// The reason why intact batches of another replica can't be used.
-pub const DOES_NOT_FIT: &str = "the intact batches do not fit into the segment";
 
 /// A request for batches from another replica. It is encoded as an array without field names, so the fields and their
 /// order must not change.
@@ -74,9 +71,9 @@ async fn repair_requested(node: &Arc<Node>) {
             let Some(repair) = Repair::of(node, id) else { continue };
             let is_fenced = repair.partition.log.holes().iter().any(|hole| hole.offsets().contains(&offset));
             if is_fenced {
-                // A replica that has copied a hole from its leader has made no attempt yet.
+                // No attempt was made yet for a short file, or for a hole that was copied from the leader.
                 if matches!(node.repair_requests.state(id), None | Some(RepairState::Repaired(_))) {
-                    repair.retry().await;
+                    repair.retry_and_log().await;
                 }
             } else if !left_alone.contains_key(&(id, offset)) && !repair.run(offset).await {
                 left_alone.insert((id, offset), Instant::now());
@@ -94,7 +91,7 @@ async fn retry_unrepaired(node: &Arc<Node>) {
         let began = Instant::now();
         for id in unrepaired {
             match Repair::of(node, id) {
-                Some(repair) => repair.retry().await,
+                Some(repair) => drop(repair.retry().await),
                 None => node.repair_requests.forget(id),
             }
         }
@@ -135,14 +132,20 @@ impl<'a> Repair<'a> {
     /// Repairs the segment that holds this offset, or fences its holes. Returns true if no corruption was left to fence.
     async fn run(&self, offset: i64) -> bool {
         let Err(reason) = self.repair_segment(offset).await else { return true };
-        let Partition { topic, id, log, .. } = &*self.partition;
+        let Partition { topic, id, .. } = &*self.partition;
         if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
             if self.node.repair_requests.add_unreadable(*id, offset, error.clone()) {
-                tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
+                tracing::error!(%topic, index = id.index, offset, %reason, error, "corrupt batches could not be repaired");
             }
             return false;
         }
-        self.retry().await;
+        self.retry_and_log().await;
+        false
+    }
+
+    async fn retry_and_log(&self) {
+        let reason = self.retry().await.to_string();
+        let Partition { topic, id, log, .. } = &*self.partition;
         let offsets = log.corrupt_ranges();
         if !offsets.is_empty() {
             tracing::error!(
@@ -150,11 +153,10 @@ impl<'a> Repair<'a> {
                 "corrupt batches could not be repaired; these offsets are not served"
             );
         }
-        false
     }
 
     /// Corrects a wrong header, and closes the holes in the segment that holds this offset, up to the first that fails.
-    async fn repair_segment(&self, offset: i64) -> Result<(), String> {
+    async fn repair_segment(&self, offset: i64) -> Result<(), RepairError> {
         let Partition { topic, id, log, .. } = &*self.partition;
         let mut has_changed = false;
         if let Ok(Some(offset)) = self.at_offset(offset, PartitionLog::correct_header).await {
@@ -172,7 +174,8 @@ impl<'a> Repair<'a> {
     }
 
     /// Tries to repair all fenced holes, and records the result. Scans a segment only if it has changed, or was unreadable.
-    pub(super) async fn retry(&self) {
+    /// Returns the reason for any holes that remain.
+    pub(super) async fn retry(&self) -> RepairError {
         let requests = &self.node.repair_requests;
         for offset in requests.unreadable_in(self.partition.id) {
             if self.at_offset(offset, PartitionLog::fence_corruption).await.is_ok() {
@@ -180,7 +183,7 @@ impl<'a> Repair<'a> {
             }
         }
         let log = &self.partition.log;
-        let mut failure = "some batches are still corrupt".to_owned();
+        let mut failure = RepairError::Other("some batches are still corrupt".to_owned());
         for holes in log.holes().chunk_by(Hole::shares_segment_with) {
             if let Err(reason) = self.retry_segment(holes).await {
                 failure = reason;
@@ -188,26 +191,25 @@ impl<'a> Repair<'a> {
         }
         let state = match self.lost_ranges().await {
             _ if log.holes().is_empty() => RepairState::Repaired(Instant::now()),
-            Ok(lost) if lost.is_empty() => RepairState::Failed(failure),
+            Ok(lost) if lost.is_empty() => RepairState::Failed(failure.clone()),
             Ok(lost) => RepairState::Lost(lost),
-            Err(reason) => RepairState::Failed(reason),
+            Err(reason) => RepairState::Failed(reason.into()),
         };
         requests.set_state(self.partition.id, state);
+        failure
     }
 
-    async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {
-        let (mut has_closed, mut failure) = (false, String::new());
+    async fn retry_segment(&self, holes: &[Hole]) -> Result<(), RepairError> {
+        let mut results = Vec::new();
         for hole in holes {
             // The cause may have passed, or the page cache may still have an intact copy.
             let is_readable_here = self.fill_in_place(hole.start, self.node.id()).await.is_ok();
-            has_closed |= is_readable_here || self.close_hole(hole.start).await.map_err(|why| failure = why).is_ok();
+            results.push(if is_readable_here { Ok(()) } else { self.close_hole(hole.start).await });
         }
-        if has_closed {
-            self.at_offset(holes[0].start.from, PartitionLog::fence_corruption).await
-        } else {
-            // Batches that would fit may have failed for another reason.
-            self.rewrite(holes, &[]).await.map_err(|reason| if reason == DOES_NOT_FIT { failure } else { reason })
+        if results.iter().any(Result::is_ok) {
+            return Ok(self.at_offset(holes[0].start.from, PartitionLog::fence_corruption).await?);
         }
+        if self.rewrite(holes, &[]).await? { Ok(()) } else { results.into_iter().collect() }
     }
 
     /// Runs a blocking job for the segment that holds `offset`, or for the first one if that offset was deleted.
@@ -222,22 +224,27 @@ impl<'a> Repair<'a> {
     }
 
     /// Fills a hole from the first other replica that can provide its batches.
-    async fn close_hole(&self, hole: CorruptRange) -> Result<(), String> {
-        let mut reason = "the partition has no other replica".to_owned();
+    async fn close_hole(&self, hole: CorruptRange) -> Result<(), RepairError> {
+        let (mut reasons, mut none_fits) = (Vec::new(), true);
         for other in &self.others {
             if let Err(failure) = self.fill_in_place(hole, *other).await {
-                reason = format!("broker {other}: {failure}");
+                none_fits &= failure == RepairError::DoesNotFit;
+                reasons.push(format!("broker {other}: {failure}"));
                 continue;
             }
             let (topic, index) = (&self.partition.topic, self.partition.id.index);
             tracing::warn!(%topic, index, offset = hole.from, from = %other, "corrupt batches were replaced by another replica's");
             return Ok(());
         }
-        Err(reason)
+        Err(match &reasons[..] {
+            [] => RepairError::Other("the partition has no other replica".to_owned()),
+            _ if none_fits => RepairError::DoesNotFit,
+            _ => RepairError::Other(reasons.join("; ")),
+        })
     }
 
     /// Overwrites a hole with the batches at the same offsets on broker `source`. A large hole takes several requests.
-    async fn fill_in_place(&self, mut hole: CorruptRange, source: BrokerId) -> Result<(), String> {
+    async fn fill_in_place(&self, mut hole: CorruptRange, source: BrokerId) -> Result<(), RepairError> {
         let mut max_bytes = READ_BYTES;
         loop {
             let batches = self.batches(source, hole.from, max_bytes).await?;
@@ -248,7 +255,7 @@ impl<'a> Repair<'a> {
                 Repaired::GoesOn(rest) => hole = rest,
                 // The same batches are requested again, with more after them.
                 Repaired::NeedsMore if max_bytes < MAX_HOLE_BYTES => max_bytes *= 2,
-                Repaired::NeedsMore | Repaired::DoesNotFit => return Err(DOES_NOT_FIT.to_owned()),
+                Repaired::NeedsMore | Repaired::DoesNotFit => return Err(RepairError::DoesNotFit),
             }
         }
     }

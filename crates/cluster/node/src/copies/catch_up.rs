@@ -10,11 +10,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use journal::Journal;
 use model::{BrokerId, Mutex, PartitionId, RaftGroupId, TopicId};
 use peer::Message;
-use raft::{CatchUp, Fetching, MemberId};
-use shard::{CorruptAtSource, DiskSpace, PIECE_BYTES, Reading, Source};
+use raft::{Admitting, CatchUp, Fetching, MemberId};
+use shard::{CorruptAtSource, DiskSpace, JournalLimit, PIECE_BYTES, Reading, Source};
 use tokio::time::sleep;
 
 use crate::calls::kinds;
@@ -51,7 +50,7 @@ fn is_urgent(report: Option<&Report>) -> bool {
 /// Fetches the snapshot that a shard's leader has offered to this broker.
 pub(crate) struct PeerCatchUp {
     links: Weak<Links>,
-    journal: Journal,
+    journal_limit: Arc<JournalLimit>,
     disk_space: Arc<DiskSpace>,
     extra_retained_bytes: u64,
 }
@@ -60,7 +59,7 @@ impl PeerCatchUp {
     pub(crate) fn of(node: &Node) -> Arc<dyn CatchUp> {
         Arc::new(PeerCatchUp {
             links: Arc::downgrade(&node.links),
-            journal: node.journal.clone(),
+            journal_limit: node.journal_limit.clone(),
             disk_space: node.disk_space.clone(),
             extra_retained_bytes: node.sizes.extra_retained_bytes,
         })
@@ -70,14 +69,14 @@ impl PeerCatchUp {
 impl CatchUp for PeerCatchUp {
     /// A follower uses all of its reserve for entries that can't be committed without it. These are few, since the leader
     /// then rejects records, and deletions must get through.
-    fn has_space(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> bool {
+    fn admit(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> Admitting<'_> {
         let is_needed =
-            |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
-        self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
-    }
-
-    fn awaits_checkpoint(&self) -> bool {
-        self.disk_space.awaits_checkpoint(&self.journal)
+            move |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
+        Box::pin(async move {
+            let arriving = self.journal_limit.wait_for_room(bytes).await;
+            let fits = !self.journal_limit.is_exhausted() && self.disk_space.admit_from_reserve(bytes);
+            (fits || (!are_committed && self.links.upgrade().is_some_and(is_needed))).then(|| Box::new(arriving) as _)
+        })
     }
 
     /// Most of the free space is left to the segments.
@@ -86,8 +85,9 @@ impl CatchUp for PeerCatchUp {
     }
 
     fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching {
-        let (links, disk_space) = (self.links.clone(), self.disk_space.clone());
+        let (links, disk_space, limit) = (self.links.clone(), self.disk_space.clone(), self.journal_limit.clone());
         Box::pin(async move {
+            limit.delay_copy().await;
             let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
             let shard = links.shard(group).map_err(io::Error::other)?;
             let is_needed = !links.has_writable_majority(&shard, false);

@@ -16,9 +16,11 @@ use shard::Partition;
 
 use crate::calls::kinds;
 use crate::calls::request::encode;
-use crate::copies::batch_repair::{DOES_NOT_FIT, MAX_HOLE_BYTES, READ_BYTES, Repair, replica_of};
+use crate::copies::batch_repair::{MAX_HOLE_BYTES, READ_BYTES, Repair, replica_of};
 use crate::copies::repair_requests::RepairState;
 use crate::node::Node;
+
+const CHANGED: &str = "the corrupt offsets have changed meanwhile; repeat the command";
 
 impl Node {
     /// Returns the offsets of a partition that are corrupt on all replicas, after another attempt to repair them.
@@ -44,12 +46,13 @@ impl Node {
     /// Returns the reason. The loss in some segments may have been accepted.
     pub async fn accept_lost_batches(self: &Arc<Self>, id: PartitionId, accepted: &[Range<i64>]) -> Result<(), String> {
         if self.lost_batches(id).await? != accepted {
-            return Err("the corrupt offsets have changed meanwhile; repeat the command".to_owned());
+            return Err(CHANGED.to_owned());
         }
         let repair = Repair::of(self, id).ok_or("this broker does not have the partition")?;
         for holes in repair.partition.log.holes().chunk_by(Hole::shares_segment_with) {
-            if holes.iter().any(|hole| accepted.iter().any(|lost| hole.offsets().contains(&lost.start))) {
-                repair.rewrite(holes, accepted).await?;
+            let is_lost = holes.iter().any(|hole| accepted.iter().any(|lost| hole.offsets().contains(&lost.start)));
+            if is_lost && !repair.rewrite(holes, accepted).await? {
+                return Err(CHANGED.to_owned());
             }
         }
         repair.retry().await; // updates the state
@@ -80,11 +83,11 @@ impl Repair<'_> {
     }
 
     /// Rewrites the segment with these holes if a loss in them is accepted: by `accepted`, on another replica, or by a
-    /// deletion of the records. Fails otherwise.
+    /// deletion of the records. Returns false otherwise.
     ///
     /// Other holes are left to the repair in place. Batches from a replica that was compacted differently could bring
     /// deleted keys back.
-    pub(super) async fn rewrite(&self, holes: &[Hole], accepted: &[Range<i64>]) -> Result<(), String> {
+    pub(super) async fn rewrite(&self, holes: &[Hole], accepted: &[Range<i64>]) -> Result<bool, String> {
         let Partition { topic, id, log, .. } = &*self.partition;
         let mut fills = Vec::new();
         let mut room_bytes = MAX_HOLE_BYTES;
@@ -98,7 +101,7 @@ impl Repair<'_> {
         let may_shrink = log.segment_with(first).end < log.log_end() || fills.iter().any(|(_, fill)| !fill.is_empty());
         let is_deleted = may_shrink && holes.iter().all(|hole| hole.start.from < log.log_start());
         if !has_substitute && !is_deleted {
-            return Err(DOES_NOT_FIT.to_owned());
+            return Ok(false);
         }
         let (partition, reserve_bytes) = (self.partition.clone(), self.node.sizes.reserve_bytes);
         if let Err(error) = self.node.env.blocking(move || partition.log.replace_holes(&fills, reserve_bytes)).await {
@@ -111,7 +114,8 @@ impl Repair<'_> {
         self.partition.changed();
         let offsets: Vec<Range<i64>> = holes.iter().map(Hole::offsets).collect();
         tracing::warn!(%topic, index = id.index, ?offsets, "a segment was rewritten without the batches that were given up");
-        self.shard.checkpoint().await.map_err(|err| format!("the change is not durable yet: {err}"))
+        self.shard.checkpoint().await.map_err(|err| format!("the change is not durable yet: {err}"))?;
+        Ok(true)
     }
 
     /// Returns the batches for a hole from the log start on: substitutes for the `accepted` offsets, and the batches of

@@ -20,9 +20,26 @@ pub enum RepairState {
     /// No corruption was left at this time.
     Repaired(Instant),
     /// Another replica may have an intact copy. The attempt has failed for this reason.
-    Failed(String),
+    Failed(RepairError),
     /// No replica has an intact copy of these offsets.
     Lost(Vec<Range<i64>>),
+}
+
+/// The reason why corrupt batches were not repaired.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum RepairError {
+    /// Each replica that was asked has intact batches, but they can't be written in place. No retry changes that.
+    #[error("the intact batches do not fit into the segment")]
+    DoesNotFit,
+    /// Any other reason, which may pass.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for RepairError {
+    fn from(reason: String) -> Self {
+        RepairError::Other(reason)
+    }
 }
 
 /// The partitions that need repair, each with an offset in the corrupt segment.

@@ -48,13 +48,14 @@ impl Node {
         let is_full = self.disk_space.is_full();
         let rejects_writes = is_full
             || self.journal.failed()
-            || self.disk_space.is_behind(&self.journal)
+            || self.journal_limit.is_full()
             || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
         Condition {
             rejects_writes,
             has_failed_journal: self.journal.failed(),
             is_full,
             is_exhausted: self.disk_space.is_exhausted(),
+            is_journal_exhausted: self.journal_limit.is_exhausted(),
             fails_reads: self.repair_requests.has_failures(),
             fails_copies: self.links.copies.cannot_store(),
             is_stopping: self.links.conditions.of(self.id()).is_stopping,
@@ -73,16 +74,17 @@ impl Node {
         if !shard.health().accepts_writes() {
             return Err(shard.health().reason());
         }
-        self.disk_space.admit(self.journal.live_bytes(), bytes)?;
+        self.journal_limit.admit()?;
+        self.disk_space.admit(bytes)?;
         if self.waits_for_hung_disk(shard) {
             return Err("too many replicas are offline or have a disk that hangs".to_owned());
         }
-        let full = self.needed_voters(shard, |condition| condition.is_full);
+        let full = self.needed_voters(shard, |condition| condition.is_full || condition.is_journal_exhausted);
         if full.is_empty() {
             return Ok(());
         }
         let full: Vec<String> = full.iter().map(BrokerId::to_string).collect();
-        Err(format!("too many replicas are offline or have a full disk (full: brokers {})", full.join(", ")))
+        Err(format!("too many replicas are offline or have a full disk or journal (full: brokers {})", full.join(", ")))
     }
 
     /// Like [`Self::reserve_space`], for offset commits, which may use half of the reserve. Returns false without space.

@@ -47,6 +47,8 @@ pub(crate) struct Condition {
     pub(crate) is_full: bool,
     /// True if less than half of that reserve is free.
     pub(crate) is_exhausted: bool,
+    /// True if its journal is so large that it refuses the entries of leaders.
+    pub(crate) is_journal_exhausted: bool,
     /// True if it has records that it can neither read nor repair, and that another replica may have.
     pub(crate) fails_reads: bool,
     /// True if its disk has lately rejected the copy of a shard.
@@ -78,7 +80,7 @@ impl Condition {
 
     /// Returns true if the broker's replicas confirm no new records.
     pub(crate) fn stores_nothing(&self) -> bool {
-        self.has_failed_journal || self.is_exhausted || self.hangs()
+        self.has_failed_journal || self.is_exhausted || self.is_journal_exhausted || self.hangs()
     }
 
     pub(crate) fn hangs(&self) -> bool {

@@ -144,12 +144,9 @@ async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Re
         Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,
         Request::Append(append) => {
-            let (applied_end, is_heartbeat) = (shared.count_received(&append.entries), append.entries.is_empty());
+            let applied_end = shared.count_received(&append.entries);
             let reply = full_disk::append(raft, shared, append).await?;
             shared.wait_for_apply(applied_end).await?;
-            if !is_heartbeat {
-                shared.wait_for_checkpoint().await;
-            }
             reply
         }
         Request::TransferLeadership(transfer) => {

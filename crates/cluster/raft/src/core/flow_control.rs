@@ -4,8 +4,6 @@
 //!   also wait while too many bytes are unwritten.
 //! * A follower confirms entries before it applies them. So it delays its replies while too many bytes are unapplied,
 //!   and has little left to apply if it is elected.
-//! * A follower that catches up gets entries faster than checkpoints free them. So it also delays its replies while its
-//!   journal is nearly full.
 //!
 //! openraft's own backpressure is not used, because it also blocks heartbeats and votes.
 
@@ -14,7 +12,7 @@ use std::time::Duration;
 
 use journal::{Entry, EntryId};
 use model::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::SharedMember;
 
@@ -27,9 +25,6 @@ const WINDOWS_PER_BUDGET: usize = 8;
 
 /// The interval at which a wait for the disk looks again. Waits are rare, so progress wakes nobody.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
-
-/// The longest delay of a reply for a checkpoint. If checkpoints hang, the group must still be able to commit.
-const MAX_CHECKPOINT_WAIT: Duration = Duration::from_secs(2);
 
 /// The entries that a member has accepted, and its disk may not have caught up with.
 #[derive(Debug)]
@@ -99,15 +94,6 @@ impl SharedMember {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
-    }
-
-    pub(super) async fn wait_for_checkpoint(&self) {
-        let mut since = None;
-        while self.catch_up.awaits_checkpoint()
-            && since.get_or_insert_with(Instant::now).elapsed() < MAX_CHECKPOINT_WAIT
-        {
-            sleep(POLL_INTERVAL).await;
-        }
     }
 }
 

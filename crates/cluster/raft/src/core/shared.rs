@@ -244,7 +244,7 @@ impl SharedMember {
     pub(super) fn give_up_refused(&self, index: u64, member: MemberId) {
         if self.given_up.fetch_max(index + 1, Ordering::Relaxed) <= index {
             let broker = member.broker;
-            tracing::info!(raft_group = %self.group, broker, "a member's disk is full, and it must install a snapshot");
+            tracing::info!(raft_group = %self.group, broker, "a member's disk or journal is full, and it must install a snapshot");
         }
     }
 

@@ -14,8 +14,8 @@ use raft::transport::{
     Call, Request, Transport, Unreachable, decode_reply, decode_request, encode_reply, encode_request,
 };
 use raft::{
-    CatchUp, ChangeError, Config, Fetching, Group, Kept, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, MemberId, RaftError,
-    Status,
+    Admitting, CatchUp, ChangeError, Config, Fetching, Group, Kept, MAX_PROPOSED_BYTES, MAX_RETAINED_BYTES, MemberId,
+    RaftError, Status,
 };
 
 use crate::support::{Broker, GROUP, History, Recorder, staged, voter};
@@ -51,8 +51,6 @@ pub(crate) struct Switchboard {
     late: Mutex<BTreeMap<i32, Duration>>,
     /// The brokers that have space only for entries that are not committed yet.
     pub(crate) full: Mutex<BTreeSet<i32>>,
-    /// The brokers whose journals are nearly full.
-    pub(crate) awaiting_checkpoint: Mutex<BTreeSet<i32>>,
 }
 
 /// The maximum number of appends and bytes that were in flight at once.
@@ -108,12 +106,9 @@ impl std::fmt::Debug for MemberTransport {
 
 /// Copies the offered state of another member, in two steps.
 impl CatchUp for MemberTransport {
-    fn has_space(&self, _: RaftGroupId, _: usize, are_committed: bool) -> bool {
-        !are_committed || !self.0.full.lock().contains(&self.1.broker)
-    }
-
-    fn awaits_checkpoint(&self) -> bool {
-        self.0.awaiting_checkpoint.lock().contains(&self.1.broker)
+    fn admit(&self, _: RaftGroupId, _: usize, are_committed: bool) -> Admitting<'_> {
+        let has_space = !are_committed || !self.0.full.lock().contains(&self.1.broker);
+        Box::pin(async move { has_space.then(|| Box::new(()) as _) })
     }
 
     fn fetch(&self, _: RaftGroupId, from: MemberId, _: u64, offer: Bytes) -> Fetching {

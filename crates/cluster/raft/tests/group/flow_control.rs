@@ -1,6 +1,5 @@
 //! Tests that a member whose disk stalls takes on a bounded amount of entries, and keeps sending and answering heartbeats.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -107,19 +106,4 @@ async fn a_follower_answers_heartbeats_while_its_journal_stalls() {
     assert!(cluster.brokers[&leader].entries().is_empty());
     cluster.brokers[&follower].journal_worker.0.send_replace(false);
     finish(cluster, count).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_follower_delays_entries_but_no_heartbeats_until_its_checkpoint_ends_or_hangs() {
-    let (cluster, leader, follower) = bare_majority(BUDGET_BYTES).await;
-    let (leader, awaiting) = (&cluster.brokers[&leader], &cluster.board.awaiting_checkpoint);
-    for (index, ends) in [(0, true), (1, false)] {
-        awaiting.lock().insert(follower);
-        let mut write = pin!(leader.write(index..index + 1));
-        assert!(timeout(STALL, &mut write).await.is_err() && leader.group.holds_lease());
-        awaiting.lock().retain(|_| !ends);
-        timeout(Duration::from_millis(if ends { 50 } else { 500 }), write).await.unwrap();
-    }
-    awaiting.lock().clear();
-    finish(cluster, 2).await;
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::service::Partitions;
 
@@ -23,26 +23,12 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
         return Duration::ZERO;
     }
     let begun = Instant::now();
-    let caught_up = async {
-        loop {
-            let (progress, freed) = (service.disk_space.progress.notified(), service.journal.freed());
-            if !is_disk_behind(service) {
-                return;
-            }
-            tokio::select! {
-                biased;
-                () = progress => {}
-                () = freed => {}
-            }
-        }
-    };
-    Box::pin(timeout(MAX_DELAY, caught_up)).await.unwrap_or_default(); // boxed, so that a request's future stays small
+    service.journal_limit.wait_while(MAX_DELAY, || is_disk_behind(service)).await;
     begun.elapsed()
 }
 
 fn is_disk_behind(service: &Partitions) -> bool {
-    service.files.write_back().backlog_bytes() > MAX_BACKLOG_BYTES
-        || service.disk_space.awaits_checkpoint(&service.journal)
+    service.files.write_back().backlog_bytes() > MAX_BACKLOG_BYTES || service.journal_limit.awaits_checkpoint()
 }
 
 /// Writes segments back to the disk until the broker stops.
@@ -58,7 +44,7 @@ pub async fn write_back(service: Arc<Partitions>) {
         }
         let shared = service.clone();
         let write = move || {
-            let progressed = || shared.disk_space.progress.notify_waiters();
+            let progressed = || shared.journal_limit.note_progress();
             shared.files.write_back().run(&*shared.env.disk, progressed);
         };
         service.env.blocking(write).await;

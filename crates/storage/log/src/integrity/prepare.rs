@@ -10,20 +10,30 @@ use disk::Open;
 
 use crate::log_state::{Leftover, SharedLog};
 use crate::segments::name::{Kind, Name};
-use crate::segments::segment::Segment;
+use crate::segments::segment::{Segment, SegmentInfo};
 use crate::write::flush::Cause;
 use crate::{LogError, PartitionLog};
 
 impl PartitionLog {
-    /// Compares the files with the description now, unless a reader or an append has done so. Blocks.
-    pub fn prepare(&self) -> Result<(), LogError> {
-        self.shared.prepare_once()
-    }
-
-    /// Returns the base offsets of the segments whose files were missing or too short at that comparison, but only once.
-    pub fn take_short_segments(&self) -> Vec<i64> {
-        let take = |segment: &mut Segment| std::mem::take(&mut segment.was_short).then_some(segment.info.base_offset);
-        self.shared.state().segments.iter_mut().filter_map(take).collect()
+    /// Compares the lengths of the segments' files with the description, and [fences](Self::fence_corruption) the batches that
+    /// are missing. Writes nothing if none are. Blocks.
+    ///
+    /// # Errors
+    /// Errors of the disk.
+    pub fn fence_short_segments(&self) -> Result<(), LogError> {
+        // Appends only add to the files. After any other change since this copy, a segment is scanned without need.
+        let segments: Vec<SegmentInfo> = {
+            let state = self.shared.state();
+            let older = state.segments.iter().rev().skip(1);
+            state.active_in_files().iter().chain(older).map(|segment| segment.info).collect()
+        };
+        let lengths = self.shared.file_lengths()?.unwrap_or_default();
+        for info in segments.iter().filter(|info| info.object.is_none()) {
+            if lengths.get(&Kind::Log.file_name(info.name())).unwrap_or(&0) < &info.log_bytes {
+                self.fence_corruption(info.base_offset.max(self.log_start()))?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -46,32 +56,28 @@ impl SharedLog {
             return Ok(());
         }
         let disk = self.files.disk();
-        let entries = match disk.list(&self.dir) {
-            Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound && self.should_have_files() => {
-                self.make_dir()?;
-                Vec::new()
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+        // The described files are taken out first.
+        let mut undescribed = match self.file_lengths()? {
+            Some(lengths) => lengths,
+            None if self.should_have_files() => self.make_dir().map(|()| BTreeMap::new())?,
+            None => {
                 self.state().drop_buffer(&self.files.buffer_memory); // index entries without their files
                 self.prepared.store(true, Ordering::Release);
                 return Ok(());
             }
-            Err(error) => return Err(LogError::io(&self.dir)(error)),
         };
-        // The files of the directory with their lengths. The described ones are taken out first.
-        let mut undescribed: BTreeMap<String, u64> =
-            entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| (entry.name, entry.len)).collect();
         let (mut segments, active, dropped) = {
             let state = self.state();
             // The durable manifest may still name segments that were dropped since.
             (state.segments.clone(), state.active_in_files().map(|active| active.info), state.dropped.clone())
         };
+        let mut lacks_files = false;
         let (mut leftovers, end) = (Vec::new(), self.log_end.load(Ordering::Acquire));
         for segment in &mut segments {
             let log = undescribed.get(&Kind::Log.file_name(segment.name()));
             segment.is_here =
                 segment.info.object.is_none() || log.is_some_and(|bytes| *bytes >= segment.info.log_bytes);
+            lacks_files |= segment.is_here && log.is_none();
             let kinds: &[Kind] = if segment.is_here { &Kind::ALL } else { &[] };
             let in_files = active.filter(|active| active.name() == segment.name()).unwrap_or(segment.info);
             for &kind in kinds {
@@ -98,13 +104,22 @@ impl SharedLog {
         let mut state = self.state();
         state.has_dir = true;
         // The process that created the directory may have died before syncing the parent directory.
-        state.new_dir |= segments.is_empty() || segments.iter().any(|segment| segment.was_short);
+        state.new_dir |= segments.is_empty() || lacks_files;
         state.segments = segments;
         state.leftovers = leftovers;
         drop(state);
         self.prepared.store(true, Ordering::Release);
         self.try_to_write_buffer(write_lock, Cause::Flush); // the index entries from the manifest
         Ok(())
+    }
+
+    /// Returns the files of the directory with their lengths, or `None` if it does not exist.
+    fn file_lengths(&self) -> Result<Option<BTreeMap<String, u64>>, LogError> {
+        match self.files.disk().list(&self.dir) {
+            Ok(entries) => Ok(Some(entries.into_iter().filter(|it| !it.is_dir).map(|it| (it.name, it.len)).collect())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(LogError::io(&self.dir)(error)),
+        }
     }
 
     /// Returns true if the newest segment should have files on the disk.
@@ -123,7 +138,7 @@ impl SharedLog {
             tracing::warn!(file = %file.display(), bytes, described, "a file is shorter than at the last checkpoint");
             match kind {
                 // Readers would not find a batch that is appended after the missing bytes.
-                Kind::Log => (segment.info.sealed, segment.was_short) = (true, true),
+                Kind::Log => segment.info.sealed = true,
                 Kind::OffsetIndex | Kind::TimeIndex => segment.needs_indexes = true,
             }
         }

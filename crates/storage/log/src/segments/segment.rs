@@ -197,14 +197,11 @@ pub(crate) struct Segment {
     pub(crate) needs_indexes: bool,
     /// True if the segment's files are on the local disk, false if the segment is only in the bucket.
     pub(crate) is_here: bool,
-    /// True if the file lacked batches at the log's first use, until a
-    /// [caller has been told](crate::PartitionLog::take_short_segments).
-    pub(crate) was_short: bool,
 }
 
 impl Segment {
     pub(crate) fn new(info: SegmentInfo) -> Self {
-        Segment { info, open: Weak::new(), dirty: [false; 3], needs_indexes: false, is_here: true, was_short: false }
+        Segment { info, open: Weak::new(), dirty: [false; 3], needs_indexes: false, is_here: true }
     }
 
     pub(crate) fn name(&self) -> Name {

@@ -35,7 +35,8 @@ async fn copying() -> Copying {
     copying_with("durability=fsync").await
 }
 
-async fn copying_with(setting: &str) -> Copying {
+/// Returns a cluster with a topic of one partition, its leader, and its followers.
+async fn led_topic(setting: &str) -> (Context, Arc<Topic>, Arc<Node>, [Arc<Node>; 2]) {
     let settings = [
         setting,
         "journal.checkpoint.bytes=1048576",
@@ -47,13 +48,19 @@ async fn copying_with(setting: &str) -> Copying {
     context.fleet.links().slow_down((1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))), Duration::ZERO);
     let topic = create(&context, "large", 1, 3).await;
     let leader = context.fleet.at(&leader(&context, &topic, None).await).unwrap().clone();
-    let followers: Vec<_> = context.fleet.nodes().iter().filter(|node| node.id() != leader.id()).cloned().collect();
-    followers[0].down(Down::Stop).await;
+    let mut followers = context.fleet.nodes().iter().filter(|node| node.id() != leader.id()).cloned();
+    let followers = [(); 2].map(|()| followers.next().unwrap());
+    (context, topic, leader, followers)
+}
+
+async fn copying_with(setting: &str) -> Copying {
+    let (context, topic, leader, [copier, other_follower]) = led_topic(setting).await;
+    copier.down(Down::Stop).await;
     for _ in 0..4 * AT_THE_LIMIT.as_secs() {
         until("written", async || accepts(&context, &topic, 256 << 10).await).await;
     }
-    assert!(start_all(&context, slice::from_ref(&followers[0]), "after a stop").await);
-    Copying { context, topic, leader, copier: followers[0].clone(), other_follower: followers[1].clone() }
+    assert!(start_all(&context, slice::from_ref(&copier), "after a stop").await);
+    Copying { context, topic, leader, copier, other_follower }
 }
 
 async fn accepts(context: &Context, topic: &Topic, bytes: usize) -> bool {
@@ -100,7 +107,7 @@ fn a_leader_retains_what_is_written_during_a_copy_within_its_limits() {
     }
 }
 
-/// A follower delays its replies above 14 MiB, and the leader has up to 4 MiB in flight.
+/// A follower delays entries above 14 MiB, and reports a full journal above 16 MiB.
 #[test]
 fn the_entries_after_a_copy_wait_for_slow_checkpoints() {
     in_simulated_time(1, async {
@@ -117,11 +124,36 @@ fn the_entries_after_a_copy_wait_for_slow_checkpoints() {
                 copier.set_sync_time(Duration::from_millis(300)); // only now, since it would slow the copy too
             }
             largest_mib = largest_mib.max(journal.live_bytes() >> 20);
-            assert!(!broker.disk_space.is_behind(journal), "{largest_mib}");
             sleep(Duration::from_millis(2)).await;
         }
         let written_mib = journal.written_bytes() >> 20;
-        assert!((14..=18).contains(&largest_mib) && written_mib > 20, "{largest_mib} of {written_mib} MiB");
+        assert!((13..16).contains(&largest_mib) && written_mib > 20, "{largest_mib} of {written_mib} MiB");
+    });
+}
+
+/// The limit is 16 MiB, and a follower refuses entries above 24 MiB.
+#[test]
+fn a_follower_without_checkpoints_bounds_its_journal_also_if_the_majority_needs_it() {
+    in_simulated_time(1, async {
+        let (context, topic, _, [stuck, other]) = led_topic("shards.per.broker=1").await;
+        stuck.disk().fail_syncs(".log", u32::MAX);
+        let broker = stuck.broker().unwrap();
+        let is_bounded = || (24..27).contains(&(broker.journal.live_bytes() >> 20));
+        for _ in 0..40 {
+            assert!(!join_all((0..4).map(|_| accepts(&context, &topic, 256 << 10))).await.contains(&false));
+        }
+        until("reported", async || status(&context).await.contains("the journal is full")).await;
+        assert!(is_bounded(), "{}", broker.journal.live_bytes());
+
+        other.down(Down::Kill).await;
+        for _ in 0..20 {
+            assert!(!accepts(&context, &topic, 256 << 10).await);
+            sleep(Duration::from_secs(1)).await;
+        }
+        assert!(is_bounded(), "{}", broker.journal.live_bytes());
+
+        stuck.disk().heal();
+        until("written", async || accepts(&context, &topic, 256 << 10).await).await;
     });
 }
 

@@ -68,7 +68,7 @@ fn fetch_from(leader: &Leader, follower: &Bench, offer: &Bytes) -> std::io::Resu
         view: follower.machine.view.clone(),
         stage: follower.machine.stage.clone(),
         unsaved: follower.machine.unsaved.clone(),
-        disk_space: Arc::new(crate::DiskSpace::new(Arc::new(follower.disk.clone()), "".into(), 100, u64::MAX)),
+        disk_space: Arc::new(crate::DiskSpace::new(Arc::new(follower.disk.clone()), "".into(), 100)),
         is_needed: false,
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
