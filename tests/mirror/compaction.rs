@@ -99,7 +99,7 @@ fn a_source_that_goes_back_is_noticed_even_if_it_has_compacted_the_reused_offset
     wait_for_problem(target, "only one side has the record at offset 1");
     assert_fails(command(target, "mirror promote old --all"), "tidelog mirror resync old --topic table");
     assert_fails(command(target, "mirror verify old"), "only one side has the record at offset 1");
-    tidelog(target, "mirror resync old --topic table");
+    tidelog(target, "mirror resync old --topic table --accept-loss");
     wait_for_copy(target, "old");
     assert_eq!(without_fillers(target), ["kept"]);
 }

@@ -118,7 +118,7 @@ fn copies_equal_their_sources_after_brokers_of_both_clusters_were_killed_under_l
     assert!(tidelog(&target, "config get topic load-plain retention.ms").contains("2592000000"));
 
     let promoted = command(&target, "mirror promote old --all --quiet-period 1s").finish().success().unwrap();
-    assert!(promoted.stderr.contains("load-transactional-0: 1 open transaction was aborted"), "{promoted:?}");
+    assert!(promoted.stderr.contains("load-transactional-0: abort 1 open transaction"), "{promoted:?}");
     // The new producers get the ids that the first ones had in Kafka.
     write(&target, "load-transactional", &["idempotent"]);
     let new = transactional(&target, "new");

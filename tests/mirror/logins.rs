@@ -1,16 +1,23 @@
 //! Sources that need tokens, logins that expire, and old message formats, with Apache Kafka.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
-use std::sync::mpsc::{Receiver, channel};
+use std::iter::{once, repeat};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant, SystemTime};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use bytes::Bytes;
+use model::ErrorCode;
 use support::librdkafka::create_topic;
 use support::{Kafka, LIMIT, free_port};
+use wire::messages::api_versions_response::ApiVersion;
+use wire::messages::{ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeResponse};
+use wire::{ApiKey, Incoming};
 
 use crate::common::*;
+use crate::proxy::read_frame;
 
 /// Kafka's `connections.max.reauth.ms`.
 const LOGIN_LIFETIME: Duration = Duration::from_secs(6);
@@ -27,7 +34,7 @@ fn token_server() -> (String, Receiver<Instant>) {
             let mut form = vec![0; length.parse().unwrap()];
             stream.read_exact(&mut form).unwrap();
             let is_valid = head.contains(&STANDARD.encode("mirror:top-secret"))
-                && form == b"grant_type=client_credentials&scope=kafka+read";
+                && form == b"grant_type=client_credentials&scope=kafka+read&audience=old";
             let expires = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + 3600;
             let parts = [r#"{"alg":"none"}"#.to_owned(), format!(r#"{{"sub":"mirror","exp":{expires}}}"#)];
             let [header, claims] = parts.map(|part| URL_SAFE_NO_PAD.encode(part));
@@ -45,6 +52,54 @@ fn old_message() -> Vec<u8> {
     let message = [&[1, 0][..], &i64::MAX.to_be_bytes(), &(-1_i32).to_be_bytes(), &1_i32.to_be_bytes(), b"x"].concat();
     let size = u32::try_from(4 + message.len()).unwrap();
     [&[0; 8][..], &size.to_be_bytes(), &crc32fast::hash(&message).to_be_bytes(), &message].concat()
+}
+
+#[test]
+fn a_limit_on_logins_is_retried_and_a_rejected_token_has_the_sources_reason() {
+    let (listener, (url, _issued)) = (TcpListener::bind("127.0.0.1:0").unwrap(), token_server());
+    let (address, (sent, logins)) = (listener.local_addr().unwrap(), channel());
+    std::thread::spawn(move || {
+        for (stream, reason) in listener.incoming().zip(once("[1]: Too many connects").chain(repeat("Access denied"))) {
+            reject_login(stream.unwrap(), reason, &sent).ok();
+        }
+    });
+    let (broker, folder) = (launch().start().unwrap(), tempfile::tempdir().unwrap());
+    let (path, options) =
+        (folder.path().join("client.properties"), "oauth.audience='old' oauth.sasl.extension.pool='p'");
+    let settings = format!(
+        "bootstrap.servers={address}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n\
+         sasl.oauthbearer.token.endpoint.url={url}\nsasl.oauthbearer.extensions=cluster=a,zone=b\n\
+         sasl.jaas.config=Module required clientId='mirror' clientSecret='top-secret' scope='kafka read' {options};"
+    );
+    std::fs::write(&path, settings).unwrap();
+    let create = format!("mirror create old --source-config {} --topics orders", path.display());
+    assert_fails(command(&broker.address(), &create), "the source rejects the login: Access denied");
+    assert!(logins.recv().unwrap().ends_with(b"\x01pool=p\x01cluster=a\x01zone=b\x01\x01"));
+}
+
+/// Answers a client up to its first SASL message, which goes to `sent`.
+fn reject_login(mut stream: TcpStream, reason: &'static str, sent: &Sender<Bytes>) -> std::io::Result<()> {
+    loop {
+        let Ok(Incoming::Request(header, body)) = wire::parse_request(read_frame(&mut stream)?.slice(4..)) else {
+            panic!()
+        };
+        let (version, id) = (header.version, header.correlation_id);
+        let api = |key: ApiKey| ApiVersion::default().with_api_key(key as i16).with_max_version(1);
+        let apis = [ApiKey::SaslHandshake, ApiKey::SaslAuthenticate].map(api).to_vec();
+        let response = match header.api {
+            ApiKey::ApiVersions => {
+                wire::encode_response(version, id, ApiVersionsResponse::default().with_api_keys(apis))
+            }
+            ApiKey::SaslHandshake => wire::encode_response(version, id, SaslHandshakeResponse::default()),
+            _ => {
+                sent.send(wire::decode::<SaslAuthenticateRequest>(version, body).unwrap().auth_bytes).ok();
+                let rejection =
+                    SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
+                wire::encode_response(version, id, rejection.with_error_message(Some(reason.into())))
+            }
+        };
+        stream.write_all(&response.unwrap().to_bytes())?;
+    }
 }
 
 #[test]
@@ -90,7 +145,9 @@ fn oauth_and_iam_sources_are_copied_and_old_formats_are_rejected_at_once() {
 
     let (url, issued) = token_server();
     let by_oauth = |secret: &str| {
-        let options = format!("clientId='mirror' clientSecret='{secret}' scope='kafka read' extension_cluster='a'");
+        let options = format!(
+            "clientId='mirror' clientSecret='{secret}' scope='kafka read' extension_cluster='a' oauth.audience='old'"
+        );
         file(
             &oauth,
             &format!("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url={url}\n{module} {options};"),

@@ -7,6 +7,7 @@ mod from_kafka;
 mod logins;
 mod metadata;
 mod names;
+mod plans;
 mod proxy;
 mod recovery;
 mod rollback;

@@ -26,8 +26,8 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     assert!(!tidelog(target, "topic list").contains("t-moved"));
     tidelog(target, "topic create t-moved");
     assert!(status(target)["warnings"].to_string().contains("t-moved was deleted after its promotion"));
-    let forced = command(target, "mirror resync old --topic t-m.* --force").finish().success().unwrap();
-    assert!(forced.stderr.contains("t-moved was created here, and loses all its records"), "{forced:?}");
+    assert_fails(command(target, "mirror resync old --topic t-m.* --force"), "t-moved is not a copy, and loses all");
+    tidelog(target, "mirror resync old --topic t-m.* --force --accept-loss");
     wait_for_copy(target, "old");
     promote(target, "t-moved");
     tidelog(target, "topic delete t-moved --yes");
@@ -39,8 +39,8 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     assert_fails(command(target, "mirror resync old --topic t-moved"), "may have records that the source lacks");
     tidelog(target, "topic create t-new");
     write(target, "t-moved", &["only here"]);
-    let forced = command(target, "mirror resync old --topic t-moved --force").finish().success().unwrap();
-    assert!(forced.stderr.contains("t-moved loses up to 2 records: 1 from after"), "{forced:?}");
+    let forced = command(target, "mirror resync old --topic t-moved --force --accept-loss").finish().success().unwrap();
+    assert!(forced.stderr.contains("t-moved-0: discard offset 1, which the source may lack"), "{forced:?}");
     wait_for_copy(target, "old");
     assert_eq!(values(target, "t-moved"), ["old"]);
 }

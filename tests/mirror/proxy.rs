@@ -9,7 +9,7 @@ use model::ErrorCode;
 use record::BatchView;
 use testkit::process::{Broker, Launch};
 use wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use wire::messages::{ProduceRequest, ProduceResponse};
+use wire::messages::{OffsetCommitRequest, ProduceRequest, ProduceResponse};
 use wire::{ApiKey, Incoming};
 
 /// Takes the proxy's address and a write. Returns the error for it, or `None` to pass it on.
@@ -17,6 +17,11 @@ pub(crate) type OnWrite = fn(&str, BatchView<'_>) -> Option<ErrorCode>;
 
 /// Starts a broker that advertises the address of a proxy, and returns that address too.
 pub(crate) fn start(launch: Launch, on_write: OnWrite) -> (Broker, String) {
+    start_with(launch, on_write, |_| {})
+}
+
+/// Like [`start`]. `on_commit` gets the proxy's address before each commit of offsets.
+pub(crate) fn start_with(launch: Launch, on_write: OnWrite, on_commit: fn(&str)) -> (Broker, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let proxy = listener.local_addr().unwrap().to_string();
     let mut broker = launch.clone().start().unwrap();
@@ -25,16 +30,22 @@ pub(crate) fn start(launch: Launch, on_write: OnWrite) -> (Broker, String) {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let broker = TcpStream::connect(&address);
-            thread::spawn(move || serve(client, broker?, on_write));
+            thread::spawn(move || serve(client, broker?, on_write, on_commit));
         }
     });
     (broker, proxy)
 }
 
-fn serve(mut client: TcpStream, mut broker: TcpStream, on_write: OnWrite) -> io::Result<()> {
+fn serve(mut client: TcpStream, mut broker: TcpStream, on_write: OnWrite, on_commit: fn(&str)) -> io::Result<()> {
     let proxy = client.local_addr()?.to_string();
     loop {
         let request = read_frame(&mut client)?;
+        if let Ok(Incoming::Request(header, body)) = wire::parse_request(request.slice(4..))
+            && header.api == ApiKey::OffsetCommit
+            && !wire::decode::<OffsetCommitRequest>(header.version, body).unwrap().topics.is_empty()
+        {
+            on_commit(&proxy);
+        }
         let response = match rejection(request.slice(4..), |batch| on_write(&proxy, batch)) {
             Some(response) => response,
             None => broker.write_all(&request).and_then(|()| read_frame(&mut broker))?,
@@ -44,7 +55,7 @@ fn serve(mut client: TcpStream, mut broker: TcpStream, on_write: OnWrite) -> io:
 }
 
 /// Returns a frame with its length.
-fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
+pub(crate) fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let mut frame = length.to_vec();

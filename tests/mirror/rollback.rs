@@ -236,6 +236,7 @@ fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_gr
     write(target, "orders", &[&"x".repeat(500)]);
     tidelog(source, "topic alter orders --set max.message.bytes=1000");
     assert_fails(command(target, ROLLBACK), "raise max.message.bytes at the source");
+    tidelog(source, "topic alter orders --unset max.message.bytes");
     write(source, "orders", &["forgotten"]);
     assert_fails(
         command(target, &format!("{ROLLBACK} --accept-loss --accept-duplicates")),
@@ -243,7 +244,6 @@ fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_gr
     );
     write(target, "orders", &["still writable"]);
 
-    tidelog(source, "topic alter orders --unset max.message.bytes");
     tidelog(target, &format!("{ROLLBACK} --force"));
     assert_eq!(values(source, "orders"), ["old", "forgotten", &"x".repeat(500), "still writable"]);
 }
@@ -374,7 +374,7 @@ fn unread_records_that_the_source_has_deleted_are_dropped_only_if_that_is_accept
     tidelog(source, "topic delete-records orders --partition 0 --before 1");
     assert_fails(command(target, &format!("{ROLLBACK} --force")), "the group g has not read orders-0 up to offset 1");
     let forced = command(target, &format!("{ROLLBACK} --accept-loss")).finish().success().unwrap();
-    assert!(forced.stderr.contains("orders-0 has the offsets 0 to 0 only here"), "{forced:?}");
+    assert!(forced.stderr.contains("orders-0: discard offset 0"), "{forced:?}");
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn a_source_that_has_lost_its_end_is_noticed_even_if_it_has_grown_past_the_copy(
     consumer.wait_for_lines("lost too", 1, LIMIT).unwrap();
     assert_fails(command(target, "mirror resync old --topic regr.*"), "the group g reads regrown");
     consumer.terminate(LIMIT).unwrap();
-    tidelog(target, "mirror resync old --topic regrown");
+    tidelog(target, "mirror resync old --topic regrown --accept-loss");
     wait_for_output(target, "mirror status old", "regrown\tcopying\t1\t100\t0\t");
     assert_eq!(values(target, "regrown"), ["0", "1", "2", "3"]);
 }

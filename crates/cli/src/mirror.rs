@@ -10,14 +10,14 @@ use std::error::Error;
 
 use clap::{Args, Subcommand};
 use client::Client;
-use mirror_api::{PartitionStatus, Request, Response, match_topics};
+use mirror_api::{Flag, Request, Response, TopicPlan};
 use serde_json::json;
 
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
 use super::deletion::{IfExists, NotDeleted};
-use super::output::{Output, count};
+use super::output::Output;
 
 /// The subcommands of `tidelog mirror`.
 #[derive(Subcommand)]
@@ -59,6 +59,24 @@ pub struct Selected {
     connect: Connect,
 }
 
+/// The risks of a plan that the user accepts.
+#[derive(Args)]
+struct Accepts {
+    /// Continue if the plan may lose records, or let a group skip some
+    #[arg(long)]
+    accept_loss: bool,
+    /// Continue if the plan may write records twice, or let a group read some again
+    #[arg(long)]
+    accept_duplicates: bool,
+}
+
+impl Accepts {
+    fn flags(&self, force: bool) -> Vec<Flag> {
+        let flags = Flag::ALL.into_iter().zip([force, self.accept_loss, self.accept_duplicates]);
+        flags.filter_map(|(flag, is_given)| is_given.then_some(flag)).collect()
+    }
+}
+
 /// Arguments of `tidelog mirror resume`.
 #[derive(Args)]
 pub struct Resume {
@@ -73,9 +91,14 @@ pub struct Resume {
 #[derive(Args)]
 #[command(mut_arg("topics", |topics| topics.required(true)))]
 pub struct Resync {
-    /// Also drop topics that a group or a queue reads, and promoted ones with their new records
+    /// Only check both sides, and print the plan
+    #[arg(long)]
+    dry_run: bool,
+    /// Also drop topics that a group or a queue reads, and promoted ones
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    accepts: Accepts,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -138,45 +161,29 @@ impl Selected {
 impl Resync {
     async fn run(&self, client: Client) -> Result<(), Failure> {
         let Selected { name, topics, output, .. } = &self.selected;
-        if self.force {
-            warn(&self.losses(&client).await?);
+        let accepts = self.accepts.flags(self.force);
+        let request = mirror_api::Resync {
+            name: name.clone(),
+            topics: topics.clone(),
+            force: self.force,
+            accepts: Some(accepts.clone()),
+        };
+        let response = client.mirror(&Request::PlanResync(request.clone())).await?;
+        let Response::Planned(plans) = response else { return Err(unexpected(&response)) };
+        check_plans(plans.iter(), &accepts).map_err(|(_, refusal)| refusal)?;
+        let topics: Vec<String> = plans.iter().map(|plan| plan.topic.clone()).collect();
+        if !self.dry_run {
+            let names = topics.join(", ");
+            self.confirm
+                .ask(&format!("This replaces the records and the committed offsets of {names} by the source's"))?;
+            client.mirror(&Request::Resync(mirror_api::Resync { topics, ..request })).await?;
         }
-        self.confirm.ask(&format!(
-            "This replaces the records and the committed offsets of {} by the source's, and loses all that the source lacks",
-            topics.join(", ")
-        ))?;
-        let response =
-            client.mirror(&Request::Resync { name: name.clone(), topics: topics.clone(), force: self.force }).await?;
-        let Response::Resynced(topics) = response else { return Err(unexpected(&response)) };
         let mut report = output.step_report();
-        for topic in topics {
-            report.step(&format!("copying {topic} again"), json!({ "topic": topic, "resynced": true }))?;
+        for plan @ TopicPlan { topic, .. } in &plans {
+            let line = format!("{} {topic} again", if self.dry_run { "would copy" } else { "copying" });
+            report.step(&line, json!({ "topic": topic, "resynced": !self.dry_run, "plan": plan.lines(&accepts) }))?;
         }
         report.end(Ok(()))
-    }
-
-    /// Returns a warning for each topic that is not a copy.
-    async fn losses(&self, client: &Client) -> Result<Vec<String>, Failure> {
-        let mirror_api::Status { topics, recreated, .. } = describe(client, &self.selected.name).await?;
-        let names: Vec<&str> = topics.iter().map(|topic| &topic.name).chain(&recreated).map(String::as_str).collect();
-        let (chosen, _) = match_topics(&names, &self.selected.topics)?;
-        let originals = topics.iter().filter(|topic| !topic.state.is_copy() && chosen.contains(topic.name.as_str()));
-        let new_offsets = |partition: &PartitionStatus| {
-            partition.progress.map_or(0, |it| it.end - partition.promoted_at.unwrap_or(0).max(it.start))
-        };
-        let warnings = originals.map(|topic| {
-            let all: i64 = topic.partitions.iter().filter_map(|it| it.progress).map(|it| it.end - it.start).sum();
-            let new: i64 = topic.partitions.iter().map(new_offsets).sum();
-            format!(
-                "{} loses up to {}: {new} from after its promotion, and all others that the source no longer has",
-                topic.name,
-                count(all, "record")
-            )
-        });
-        let recreated = recreated.iter().filter(|name| chosen.contains(name.as_str()));
-        Ok(warnings
-            .chain(recreated.map(|name| format!("{name} was created here, and loses all its records")))
-            .collect())
     }
 }
 
@@ -193,6 +200,14 @@ impl Delete {
         };
         self.if_exists.delete_each(self.output, "mirror", std::slice::from_ref(name), delete).await
     }
+}
+
+/// Prints plans. Returns the risks that are not accepted as an error, with the first topic that has one.
+fn check_plans<'a>(plans: impl Iterator<Item = &'a TopicPlan>, accepts: &[Flag]) -> Result<(), (&'a str, String)> {
+    let plans = plans.inspect(|plan| warn(&plan.lines(accepts)));
+    let (topics, refusals): (Vec<&str>, Vec<String>) =
+        plans.filter_map(|plan| Some((plan.topic.as_str(), plan.check(accepts).err()?))).unzip();
+    topics.first().map_or(Ok(()), |topic| Err((topic, refusals.join("\n"))))
 }
 
 /// Returns the status of one mirror.

@@ -62,7 +62,11 @@ impl Consume {
             };
             print_if_terminal(&format!("this member of group {group} reads {}", describe_assignment(&assigned)));
             printer.clear_printed();
-            let Assignment { topics, ends, first_commit } = self.positions(client, group, &assigned).await?;
+            let Assignment { topics, ends, first_commit } = tokio::select! {
+                biased;
+                () = stop_requested(stopping) => return Ok(()),
+                positions = self.positions(client, group, &assigned) => positions?,
+            };
             // Commit the start offsets before any record arrives. Otherwise the next run might start at a later log end
             // and skip records.
             if !member.commit(&first_commit).await? {
@@ -80,7 +84,6 @@ impl Consume {
     /// Returns the positions in the assigned partitions, and the end offsets. A position is the group's committed
     /// offset, or the requested start.
     async fn positions(&self, client: &Client, group: &str, assigned: &[TopicPartition]) -> Result<Assignment, Halt> {
-        let committed = client.committed(group).await?;
         let mut assignment = Assignment::default();
         for (name, partitions) in by_topic(assigned) {
             let topic = client.topic(name).await?;
@@ -88,10 +91,9 @@ impl Consume {
                 // A queue delivers its unfinished records from any position before them.
                 queue::start_and_end(client, &topic, &partitions).await?
             } else {
+                let committed = client.stable_offsets(group, name, &partitions).await?;
                 let (mut positions, ends) = self.start_and_end(client, &topic, &partitions).await?;
-                for (partition, position) in &mut positions {
-                    *position = committed.get(&(name.to_owned(), *partition)).copied().unwrap_or(*position);
-                }
+                positions.extend(committed);
                 assignment.first_commit.extend(by_partition(&topic, &positions));
                 (positions, ends)
             };

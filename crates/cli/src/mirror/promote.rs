@@ -26,6 +26,9 @@ pub struct Promote {
     /// Do not wait for the source, and list what may be missing; for a source that is gone
     #[arg(long)]
     force: bool,
+    /// Only check both sides, and print the plan
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -34,13 +37,14 @@ pub struct Promote {
 
 impl Promote {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        if self.force {
+        if self.force && !self.dry_run {
             self.confirm.ask("This opens the topics for writes, and gives up the records that are not copied yet")?;
         }
         let Promotion { topics, warnings } = self.promote(&client).await?;
         let mut report = self.selected.output.step_report();
         for topic in &topics {
-            report.step(&format!("promoted {topic}"), json!({ "topic": topic, "promoted": true }))?;
+            let verb = if self.dry_run { "would promote" } else { "promoted" };
+            report.step(&format!("{verb} {topic}"), json!({ "topic": topic, "promoted": !self.dry_run }))?;
         }
         warn(&warnings);
         report.end(if topics.is_empty() { Err("the mirror has no topics".into()) } else { Ok(()) })
@@ -49,7 +53,8 @@ impl Promote {
     async fn promote(&self, client: &Client) -> Result<Promotion, Failure> {
         let (Selected { name, topics, .. }, mut stall) = (&self.selected, Stall::new(client));
         let quiet_ms = u64::try_from(self.quiet_period.as_millis()).unwrap_or(u64::MAX);
-        let request = Request::Promote { name: name.clone(), topics: topics.clone(), quiet_ms, force: self.force };
+        let request = mirror_api::Promote { name: name.clone(), topics: topics.clone(), quiet_ms, force: self.force };
+        let request = if self.dry_run { Request::PlanPromotion(request) } else { Request::Promote(request) };
         loop {
             match client.mirror(&request).await? {
                 Response::Promoted(promotion) => return Ok(promotion),

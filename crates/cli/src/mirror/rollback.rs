@@ -1,8 +1,9 @@
 //! `tidelog mirror rollback`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use admin::{Accepts, RollbackError, RolledBack};
+use admin::{RollbackError, RolledBack};
 use clap::Args;
 use client::{Client, ClientError};
 use mirror_api::{SCHEMAS, TopicState, choose_topics};
@@ -14,7 +15,7 @@ use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::read_source;
 use super::super::output::count;
-use super::{Selected, describe, warn};
+use super::{Accepts, Selected, check_plans, describe, warn};
 
 /// Arguments of `tidelog mirror rollback`.
 #[derive(Args)]
@@ -27,18 +28,14 @@ pub struct Rollback {
     /// File with Java client settings of a user that may write to the source; they are not stored
     #[arg(long, value_name = "FILE")]
     source_config: Option<PathBuf>,
-    /// Only check both sides, and count what would be written
+    /// Only check both sides, and print the plan
     #[arg(long)]
     dry_run: bool,
     /// Continue if the source has got other records since the promotion
     #[arg(long)]
     force: bool,
-    /// Continue if the source deletes records that this cluster keeps
-    #[arg(long)]
-    accept_loss: bool,
-    /// Write the new records again if it is unknown which of them an interrupted run has written
-    #[arg(long)]
-    accept_duplicates: bool,
+    #[command(flatten)]
+    accepts: Accepts,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -53,7 +50,7 @@ impl Rollback {
         let topics = choose_topics(name, &names, topics)?;
         let source = read_source(self.source.as_deref(), self.source_config.as_deref(), Some(&mirror.source))?;
         let source = mirror::source_client(&Env::real(), &source)?.with_retry_timeout(client.options().timeout);
-        let accepts = Accepts { other_records: self.force, loss: self.accept_loss, duplicates: self.accept_duplicates };
+        let accepts = &self.accepts.flags(self.force);
         let rollback = admin::Rollback { local: &client, source: &source, mirror: name, accepts };
         let mut plans = Vec::new();
         for topic in &topics {
@@ -69,8 +66,10 @@ impl Rollback {
                 "{SCHEMAS} stays promoted; roll it back too, if the records use schemas that were registered here"
             )]);
         }
+        if let Err((topic, refusal)) = check_plans(plans.iter().flatten().map(|it| &it.plan), accepts) {
+            return Err(self.unfinished(&client, topic, refusal).await);
+        }
         if !self.dry_run {
-            plans.iter().flatten().for_each(|plan| warn(&plan.warnings));
             let topics = topics.iter().copied().collect::<Vec<_>>().join(", ");
             self.confirm.ask(&format!(
                 "This writes the new records of {topics} to the source, and then mirrors the source again"
@@ -78,10 +77,9 @@ impl Rollback {
         }
         let mut report = output.step_report();
         for (topic, plan) in topics.into_iter().zip(plans) {
-            let shown =
-                plan.iter().filter(|_| !self.dry_run).flat_map(|plan| plan.warnings.clone()).collect::<Vec<_>>();
+            let mut shown: BTreeSet<String> = plan.iter().flat_map(|it| it.plan.lines(accepts)).collect();
             let result = if self.dry_run { Ok(plan) } else { rollback.run(topic).await };
-            let RolledBack { records, earlier_records, groups, mut warnings } = match result {
+            let RolledBack { records, earlier_records, groups, plan } = match result {
                 Ok(Some(done)) => done,
                 Ok(None) => {
                     report
@@ -90,6 +88,7 @@ impl Rollback {
                 }
                 Err(err) => return report.end(Err(self.unfinished(&client, topic, explain(err)).await)),
             };
+            let mut lines = plan.lines(accepts);
             let verb = if self.dry_run { "would roll back" } else { "rolled back" };
             let mut line =
                 format!("{verb} {topic}: {}, {}", count(records, "record"), count(groups.len() as i64, "group"));
@@ -98,11 +97,11 @@ impl Rollback {
             }
             let result = json!({
                 "topic": topic, "rolled_back": !self.dry_run, "records": records, "earlier_records": earlier_records,
-                "groups": groups,
+                "groups": groups, "plan": lines,
             });
             report.step(&line, result)?;
-            warnings.retain(|warning| !shown.contains(warning));
-            warn(&warnings);
+            lines.retain(|line| shown.insert(line.clone()));
+            warn(&lines);
         }
         report.end(Ok(()))
     }

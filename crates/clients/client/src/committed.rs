@@ -18,7 +18,36 @@ const MAX_GROUPS: usize = 500;
 /// keys.
 const MANY_GROUPS_SINCE: i16 = 8;
 
+/// The first version of OffsetFetch with `require_stable`.
+const STABLE_SINCE: i16 = 7;
+
 impl Client {
+    /// Returns a group's offsets in these partitions, for a consumer. It waits while an open transaction may replace one, or a
+    /// mirror has yet to reach it.
+    ///
+    /// # Errors
+    /// Returns the coordinator's error, and `UNSTABLE_OFFSET_COMMIT` if the wait takes too long.
+    pub async fn stable_offsets(
+        &self,
+        group: &str,
+        topic: &str,
+        partitions: &[i32],
+    ) -> Result<BTreeMap<i32, i64>, ClientError> {
+        let may_wait = self.any_broker().await?.served().best(wire::ApiKey::OffsetFetch) >= Some(STABLE_SINCE);
+        let topic = OffsetFetchRequestTopics::default().with_name(TopicName(text(topic)));
+        let topics = vec![topic.with_partition_indexes(partitions.to_vec())];
+        let requested = OffsetFetchRequestGroup::default().with_group_id(group_id(group)).with_topics(Some(topics));
+        let request = OffsetFetchRequest::default().with_groups(vec![requested]).with_require_stable(may_wait);
+        self.call_coordinator(group, &request, |_, response| {
+            let partitions = response.groups.iter().flat_map(|it| &it.topics).flat_map(|it| &it.partitions);
+            for code in response.groups.iter().map(|it| it.error_code).chain(partitions.map(|it| it.error_code)) {
+                ClientError::check(code, || format!("reading the offsets of group {group}"), None)?;
+            }
+            Ok(response.groups.iter().flat_map(committed_in).map(|((_, index), it)| (index, it.offset)).collect())
+        })
+        .await
+    }
+
     /// Returns the offsets that each of these groups has committed, for one topic or for all. A group is omitted if its
     /// coordinator doesn't answer, or if the user may not see it.
     ///

@@ -313,6 +313,9 @@ fn advice(code: ErrorCode) -> Option<&'static str> {
             "choose another group: a queue or another kind of consumer uses this name"
         }
         ErrorCode::SecurityDisabled => "start the broker with --secure to enable users and ACLs",
+        ErrorCode::UnstableOffsetCommit => {
+            "try again when the group's open transaction has ended, or a mirror has copied the topic up to its offset"
+        }
         ErrorCode::KafkaStorageError => "see the broker's log for the reason",
         ErrorCode::LeaderNotAvailable | ErrorCode::NotLeaderOrFollower => "the partition has no leader at the moment",
         ErrorCode::InvalidTopicException => {

@@ -25,6 +25,9 @@ pub struct Login {
     pub by_token: bool,
 }
 
+/// The text with which Amazon MSK rejects a login that a retry may get through. Its error code is that of wrong credentials.
+const CONNECTION_RATE_LIMIT: &str = "Too many connects";
+
 /// An origin of the tokens for OAUTHBEARER.
 pub trait TokenSource: fmt::Debug + Send + Sync {
     /// Returns the first SASL message, with a current token. The error has the cause and the fix.
@@ -91,7 +94,13 @@ impl Connection {
     async fn authenticate(&self, login: &Login, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
         let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into())).await?;
         let what = || format!("authenticating as '{}'", login.user);
-        ClientError::check(answer.error_code, what, None)?;
+        let reason = answer.error_message.as_ref();
+        if answer.error_code != 0 && reason.is_some_and(|reason| reason.contains(CONNECTION_RATE_LIMIT)) {
+            let reason = "the broker limits the rate of new connections".to_owned();
+            return Err(ClientError::Lost { address: self.address().clone(), reason });
+        }
+        // A password is wrong or right, but a token may be rejected for many reasons.
+        ClientError::check(answer.error_code, what, reason.filter(|_| login.mechanism == "OAUTHBEARER"))?;
         Ok(answer)
     }
 

@@ -52,7 +52,7 @@ impl Client {
     }
 
     async fn try_mirror(&self, request: &Request) -> Result<Option<Response>, ClientError> {
-        let quiet_ms = if let Request::Promote { quiet_ms, .. } = request { *quiet_ms } else { 0 };
+        let quiet_ms = if let Request::Promote(it) | Request::PlanPromotion(it) = request { it.quiet_ms } else { 0 };
         let limit = self.options().timeout + SOURCE_TIME + Duration::from_millis(quiet_ms);
         let request = AdminRequest::Mirror(mirror_api::encode(request).into()).encode();
         let call = || async { self.any_broker().await?.call_within(&request, limit).await };

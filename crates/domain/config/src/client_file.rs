@@ -110,9 +110,12 @@ impl ClientFile {
         keys.iter().find_map(|key| self.value(key).or(self.login_option(key)))
     }
 
-    /// Returns the SASL extensions: the options of the login module that begin with `extension_`.
+    /// Returns the SASL extensions, in the forms of Kafka, Strimzi and librdkafka.
     pub fn extensions(&self) -> Vec<(String, String)> {
-        self.jaas.under("extension_").0.into_iter().collect()
+        let options = ["extension_", "oauth.sasl.extension."].into_iter().flat_map(|prefix| self.jaas.under(prefix).0);
+        let list = self.value("sasl.oauthbearer.extensions").unwrap_or_default().split(',');
+        let pairs = list.filter_map(|pair| pair.split_once('='));
+        options.chain(pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()))).collect()
     }
 
     /// Returns the user. librdkafka's setting is understood too.

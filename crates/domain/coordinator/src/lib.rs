@@ -104,9 +104,9 @@ pub use reply::{
     JoinedMember, LeaveReply, LeftMember, MemberPartitions, Reply, StreamsReply, StreamsStatus, SyncReply,
 };
 pub use request::{
-    CommitPartition, CommitRequest, CommitTopic, ConsumerHeartbeatRequest, DeleteOffsetsRequest, HeartbeatRequest,
-    InTransaction, JoinRequest, LeaveRequest, LeavingMember, Protocol, Request, StreamsHeartbeat, SyncRequest,
-    TaskOffsets, VisibleTopics,
+    COPIED_COMMIT, CommitPartition, CommitRequest, CommitTopic, ConsumerHeartbeatRequest, DeleteOffsetsRequest,
+    HeartbeatRequest, InTransaction, JoinRequest, LeaveRequest, LeavingMember, Protocol, Request, StreamsHeartbeat,
+    SyncRequest, TaskOffsets, VisibleTopics,
 };
 pub use store::{
     CommittedOffset, GroupStore, Producer, StoredGroup, StoredMember, Transaction, TransactionStatus, TransactionStore,

@@ -143,6 +143,10 @@ pub struct LeavingMember {
     pub reason: Option<String>,
 }
 
+/// The leader epoch that marks a committed offset as a mirror's copy. Clients get -1 instead, and can't commit it.
+/// `__consumer_offsets` stores it, so it can't change.
+pub const COPIED_COMMIT: i32 = i32::MIN;
+
 /// OffsetCommit. It has only partitions that exist and that the client may read. The handler answers for all others.
 #[derive(Debug, Clone, Default)]
 pub struct CommitRequest {
@@ -166,6 +170,12 @@ pub struct CommitRequest {
 }
 
 impl CommitRequest {
+    /// Returns true if a mirror has sent the request.
+    pub(crate) fn is_copy(&self) -> bool {
+        let first = self.topics.iter().flat_map(|topic| &topic.partitions).next();
+        first.is_some_and(|partition| partition.leader_epoch == COPIED_COMMIT)
+    }
+
     /// Returns true if a transactional producer commits offsets without saying for which member. Old clients do this. The
     /// coordinator must accept it, since it has nothing to check.
     pub(crate) fn names_no_member(&self) -> bool {

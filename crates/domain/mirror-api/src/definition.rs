@@ -93,6 +93,9 @@ pub enum TokenService {
         url: String,
         /// The scope to ask for.
         scope: Option<String>,
+        /// The audience to ask for.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        audience: Option<String>,
         /// The CAs of the server's certificate in PEM format. `None` for the public ones.
         ca: Option<String>,
         /// The SASL extensions.

@@ -5,12 +5,15 @@
 //! | module | job |
 //! |---|---|
 //! | `definition` | a mirror and its topics, as the cluster image stores them |
+//! | `plan`, `planner` | what a promotion, a rollback or a resync does; the decision, from the facts of both sides |
 //! | `requests` | the requests of tools, and their responses |
 //! | `selection` | the topics and groups that a mirror copies |
 //! | `status` | the progress of a mirror |
 //! | `unmatched` | the records that only one side has |
 
 mod definition;
+mod plan;
+mod planner;
 mod requests;
 mod selection;
 mod status;
@@ -23,7 +26,11 @@ pub use definition::{
     Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TokenService, TopicState,
     check_cluster_id, is_same_topic,
 };
-pub use requests::{Comparison, MAX_COMPARED, Plan, PlannedTopic, Promotion, Request, Response};
+pub use plan::{Flag, Risk, Step, TopicPlan};
+pub use planner::{Facts, Logs, Positions, Replay, plan};
+pub use requests::{
+    Comparison, GroupCommit, MAX_COMPARED, Plan, PlannedTopic, Promote, Promotion, Request, Response, Resync,
+};
 pub use selection::{SCHEMAS, Selection, choose_topics, match_topics};
 pub use status::{PartitionStatus, Progress, Status, TopicStatus};
 pub use unmatched::UnmatchedKeys;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::TopicId;
 use serde::{Deserialize, Serialize};
 
-use crate::{MirrorOptions, Source, Status};
+use crate::{Flag, MirrorOptions, Source, Status, TopicPlan};
 
 /// The maximum number of partitions in one [`Request::Verify`].
 pub const MAX_COMPARED: usize = 64;
@@ -32,9 +32,11 @@ pub enum Request {
     Pause { name: String, topics: Vec<String> },
     /// Resumes topics or the whole mirror, and retries stopped partitions.
     Resume { name: String, topics: Vec<String>, accept_loss: bool },
-    /// Opens topics for writes if the source has had no writes for `quiet_ms`. The response is
-    /// [`Response::Promoted`], or [`Response::Lagging`] if the request must be repeated.
-    Promote { name: String, topics: Vec<String>, quiet_ms: u64, force: bool },
+    /// Opens topics for writes. The response is [`Response::Promoted`], or [`Response::Lagging`] if the request must be
+    /// repeated.
+    Promote(Promote),
+    /// Like [`Request::Promote`], without the last step. An earlier version would ignore a field that asks for that.
+    PlanPromotion(Promote),
     /// Compares a bounded range of a partition with the source. `more` has further partitions, with the same
     /// three fields. The response is [`Response::Compared`] without those, and [`Response::AllCompared`] with them.
     Verify {
@@ -45,11 +47,15 @@ pub enum Request {
         #[serde(default)]
         more: Vec<(String, i32, i64)>,
     },
-    /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted. With
-    /// `force`, it also drops topics that have readers, or may have records of their own.
-    Resync { name: String, topics: Vec<String>, force: bool },
+    /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted. The response is
+    /// [`Response::Resynced`].
+    Resync(Resync),
+    /// Changes nothing. The response is [`Response::Planned`].
+    PlanResync(Resync),
     /// Fails if a group or a queue still reads a topic. The response is [`Response::Groups`].
     CheckReaders { name: String, topic: String },
+    /// Like [`Request::CheckReaders`]. The response is [`Response::Commits`].
+    Commits { name: String, topic: String },
     /// Makes a promoted topic read-only. `producer` is stored, unless an earlier rollback has stored one.
     BeginRollback { name: String, topic: TopicId, producer: i64 },
     /// Lets a topic follow the source again, which has its records up to the log end offsets `ends`. Without
@@ -59,6 +65,33 @@ pub enum Request {
     Delete { name: String, delete_topics: bool },
 }
 
+/// The fields of [`Request::Promote`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Promote {
+    /// The mirror's name.
+    pub name: String,
+    /// The topics.
+    pub topics: Vec<String>,
+    /// The time for which the source must have had no writes.
+    pub quiet_ms: u64,
+    /// True if the promotion waits neither for the source nor for the copy.
+    pub force: bool,
+}
+
+/// The fields of [`Request::Resync`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Resync {
+    /// The mirror's name.
+    pub name: String,
+    /// The topics.
+    pub topics: Vec<String>,
+    /// True if topics that have readers, or are no copies, are dropped too.
+    pub force: bool,
+    /// The risks that the user accepts. Earlier tools have no plans, and send `None`, which accepts all.
+    #[serde(default)]
+    pub accepts: Option<Vec<Flag>>,
+}
+
 impl Request {
     /// Describes the change for the audit log. Returns `None` if the request changes nothing.
     pub fn change(&self) -> Option<String> {
@@ -66,13 +99,16 @@ impl Request {
             Request::Status { .. }
             | Request::Verify { .. }
             | Request::CheckReaders { .. }
+            | Request::Commits { .. }
+            | Request::PlanPromotion(_)
+            | Request::PlanResync(_)
             | Request::Create { dry_run: true, .. } => return None,
             Request::Create { name, options, .. } => ("created", name, &options.topics),
             Request::Alter { name, options, .. } => ("altered", name, &options.topics),
             Request::Pause { name, topics } => ("paused", name, topics),
             Request::Resume { name, topics, .. } => ("resumed", name, topics),
-            Request::Promote { name, topics, .. } => ("promoted", name, topics),
-            Request::Resync { name, topics, .. } => ("resynced", name, topics),
+            Request::Promote(Promote { name, topics, .. }) => ("promoted", name, topics),
+            Request::Resync(Resync { name, topics, .. }) => ("resynced", name, topics),
             Request::BeginRollback { name, topic, .. } => ("began a rollback in", name, &[topic.to_string()]),
             Request::FinishRollback { name, topic, .. } => ("finished a rollback in", name, &[topic.to_string()]),
             Request::Delete { name, .. } => ("deleted", name, &[]),
@@ -105,6 +141,27 @@ pub enum Response {
     Resynced(Vec<String>),
     /// The groups that have committed offsets in a topic.
     Groups(BTreeSet<String>),
+    /// The committed offsets in a topic.
+    Commits(Vec<GroupCommit>),
+    /// The plan for each topic.
+    Planned(Vec<TopicPlan>),
+}
+
+/// An offset that a group has in the cluster with the mirror.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GroupCommit {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The group's name.
+    pub group: String,
+    /// The next offset to read.
+    pub offset: i64,
+    /// The text that was committed with it.
+    pub metadata: String,
+    /// True if a mirror has written it, and false if a client has.
+    pub is_copy: bool,
 }
 
 /// The result of checking a source.

@@ -63,7 +63,7 @@ pub struct PartitionStatus {
     pub stopped: Option<String>,
     /// The leader's report. `None` if no leader has responded.
     pub progress: Option<Progress>,
-    /// The log end offset just before the promotion, if it is known.
+    /// The log end offset just before the promotion, if it is known. A forced promotion may have let a few more batches in.
     pub promoted_at: Option<i64>,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::RaftGroupId;
-use node::Problem;
+use node::{Problem, RepairState};
 use shard::Shard;
 use tokio::time::{Instant, sleep};
 
@@ -33,15 +33,15 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 async fn check_regularly(service: &Arc<Maintenance>) {
     let (mut pause, mut compared) = (INTERVAL, BTreeSet::new());
     loop {
-        sleep(pause).await;
         for (id, here) in service.shards.load_full().iter() {
             if compared.insert(*id) {
-                let (checker, shard) = (service.clone(), here.shard.clone());
-                service.env.blocking(move || repair_short_segments(&checker, &shard)).await;
+                let shard = here.shard.clone();
+                service.env.blocking(move || fence_short_segments(&shard)).await;
             }
         }
+        sleep(pause).await; // also gives the other replicas time to connect
         let (began, checker) = (Instant::now(), service.clone());
-        let dirs = service.env.blocking(move || missing_dirs(&checker)).await;
+        let dirs = service.env.blocking(move || check(&checker)).await;
         pause = INTERVAL.max(began.elapsed().min(Duration::from_millis(100)) * BACKOFF_FACTOR);
         let before = std::mem::replace(&mut *service.missing_dirs.lock(), dirs.clone());
         for dir in dirs.keys().filter(|dir| !before.contains_key(*dir)) {
@@ -51,20 +51,23 @@ async fn check_regularly(service: &Arc<Maintenance>) {
     }
 }
 
-fn repair_short_segments(service: &Maintenance, shard: &Shard) {
+fn fence_short_segments(shard: &Shard) {
     for partition in shard.view().all().iter().filter(|partition| partition.is_open()) {
         partition.log.fence_short_segments().unwrap_or_default(); // reads and the scrub report the error
-        if let Some(range) = partition.log.corrupt_ranges().first() {
-            service.repair_requests.add(partition.id, range.start);
-        }
     }
 }
 
-/// Returns the partition directories that were removed, with their shards.
-fn missing_dirs(service: &Maintenance) -> BTreeMap<PathBuf, RaftGroupId> {
+/// Requests the first repair of fenced batches, also of those that were copied from a leader. Returns the partition
+/// directories that were removed, with their shards.
+fn check(service: &Maintenance) -> BTreeMap<PathBuf, RaftGroupId> {
     let mut missing = BTreeMap::new();
     for (shard, here) in service.shards.load_full().iter() {
         for partition in here.shard.view().all() {
+            if let Some(range) = partition.log.corrupt_ranges().first()
+                && matches!(service.repair_requests.state(partition.id), None | Some(RepairState::Repaired(_)))
+            {
+                service.repair_requests.add(partition.id, range.start);
+            }
             // Files are removed only after their partition is closed, so ask for that last.
             if partition.log.has_lost_dir() && partition.is_open() {
                 missing.insert(partition.log.dir().to_owned(), *shard);

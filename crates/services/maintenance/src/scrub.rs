@@ -213,9 +213,6 @@ impl Scrub<'_> {
     async fn save(&mut self) {
         let corrupt = self.service.corrupt().map(|(partition, range)| (partition.id, range.start));
         self.progress.corrupt = corrupt.collect();
-        for (id, offset) in &self.progress.corrupt {
-            self.service.repair_requests.add(*id, *offset); // holes that were copied from a leader have no repair yet
-        }
         if self.progress != self.saved {
             self.progress.save(self.service).await;
             self.saved = self.progress.clone();
@@ -250,7 +247,7 @@ impl Maintenance {
         let (topic, index) = (&partition.topic, partition.id.index);
         let more = match corrupt.count() {
             0 => String::new(),
-            more => format!(" (and {more} more ranges)"),
+            more => format!(" (and {more} more, which the log names)"),
         };
         let (first, last) = (range.start, range.end - 1);
         let what = format!("the records {first} to {last} of {topic}-{index} are corrupt on this broker{more}");

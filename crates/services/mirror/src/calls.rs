@@ -25,6 +25,8 @@ pub(crate) enum Call {
     Report(Option<Vec<TopicId>>),
     /// Tells the coordinator of these groups to copy their offsets.
     CopyCommits(Vec<String>),
+    /// Like `CopyCommits`, and also replaces the offsets that clients have committed in a topic.
+    ReplaceCommits(Vec<String>, TopicId),
     /// Tells a partition's leader to compare it with the source, from an offset on.
     Compare(PartitionId, i64),
     /// Asks the leader of these partitions of `__consumer_offsets` for the groups that read these topics.
@@ -65,7 +67,8 @@ fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFutur
         match call {
             Call::Report(topics) => encode(&Ok::<_, String>(report::local(service.node(), link, topics.as_deref()))),
             Call::Readers(partitions, topics) => encode(&readers::local(service, &partitions, &topics)),
-            Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups).await),
+            Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups, None).await),
+            Call::ReplaceCommits(groups, topic) => encode(&copy_here(service, link, &groups, Some(topic)).await),
             Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from).await),
         }
     })

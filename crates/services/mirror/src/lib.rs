@@ -30,13 +30,12 @@ mod supervisor;
 mod sync;
 
 pub use calls::answer_call;
-pub use local_commits::COPIED_COMMIT;
 pub use report::{MirrorMetrics, TopicMetrics};
 pub use requests::answer;
 pub use service::MirrorService;
 pub use source::{explain, login_options, source_client, source_login, source_of_file};
 pub use supervisor::run;
-pub use sync::{COPIED_SETTINGS, refresh_group};
+pub use sync::{COPIED_SETTINGS, awaited_offsets, refresh_group};
 
 /// Keeps the first `max` lines, and replaces the others with their number.
 fn shortened(mut lines: Vec<String>, max: usize) -> Vec<String> {

@@ -3,16 +3,13 @@
 use std::collections::BTreeMap;
 
 use client::{Committed, TopicPartition};
-use coordinator::{CommitPartition, CommitRequest, CommitTopic, Reply};
+use coordinator::{COPIED_COMMIT, CommitPartition, CommitRequest, CommitTopic, Reply};
 use model::{BrokerId, ErrorCode, PartitionId, TopicId, TopicName};
 
 use crate::service::MirrorService;
 
-/// The leader epoch that marks a committed offset as a mirror's copy. Clients get -1 instead. `__consumer_offsets`
-/// stores it, so it can't change.
-pub const COPIED_COMMIT: i32 = i32::MIN;
-
 /// An offset that a group has committed in this cluster.
+#[derive(Clone)]
 pub(crate) struct LocalCommit {
     /// The offset, with its metadata.
     pub(crate) committed: Committed,
@@ -41,7 +38,7 @@ impl MirrorService {
         Ok(commits.collect())
     }
 
-    /// Commits copied offsets for such a group. Returns false if the group has members, and is left alone.
+    /// Commits copied offsets for such a group. Returns false if its members use some of its own, which are left alone.
     pub(crate) async fn commit(&self, group: &str, offsets: Vec<(PartitionId, Committed)>) -> Result<bool, ErrorCode> {
         let (image, mut topics) = (self.image(), BTreeMap::<TopicId, Vec<CommitPartition>>::new());
         for (id, Committed { offset, metadata }) in offsets {

@@ -1,47 +1,67 @@
-//! Checks that nothing reads a topic whose records are about to be replaced. A running consumer would keep its position,
+//! Finds the readers of a topic whose records are about to be replaced. A running consumer would keep its position,
 //! and skip records of the new copy.
 
 use std::collections::BTreeSet;
 
+use client::Committed;
 use coordinator::Reading;
 use futures::future::try_join_all;
+use mirror_api::GroupCommit;
 use model::PartitionId;
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, ask};
 use crate::link::Link;
+use crate::local_commits::LocalCommit;
 use crate::report::MAX_LISTED;
 use crate::service::MirrorService;
 use crate::shortened;
 
 const NO_COORDINATOR: &str = "some groups have no coordinator now; try again, or see `tidelog cluster status`";
 
+pub(crate) const QUEUE_FIX: &str =
+    "let its workers finish, redrive any dead letters that must still run, and delete the queue";
+
 /// The readers that one broker coordinates. Brokers send this to each other.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Readers {
     /// The groups that only have committed offsets.
-    stopped: BTreeSet<String>,
+    pub(crate) stopped: BTreeSet<String>,
     /// A message for each other one.
-    active: Vec<String>,
+    pub(crate) active: Vec<String>,
+    /// The offsets of all of them. An earlier version does not send these.
+    #[serde(default)]
+    commits: Option<Vec<GroupCommit>>,
+}
+
+impl Readers {
+    /// Returns the offsets of all groups, in order.
+    pub(crate) fn commits(self) -> Result<Vec<GroupCommit>, String> {
+        let mut commits = self.commits.ok_or("a broker has an earlier version; upgrade all brokers first")?;
+        commits.sort();
+        Ok(commits)
+    }
 }
 
 /// Returns the groups that have committed offsets in these topics. Fails if a group or a queue still reads one.
-pub(crate) async fn require_stopped(
-    service: &MirrorService,
-    link: &Link,
-    topics: &[&str],
-) -> Result<BTreeSet<String>, String> {
-    let topics: BTreeSet<String> = topics.iter().map(|topic| (*topic).to_owned()).collect();
-    let image = service.image();
-    for queue in image.topics() {
-        if let Some(topic) = queue.queue_source().filter(|topic| topics.contains(*topic)) {
-            return Err(format!(
-                "the queue {} would deliver all records of {topic} again; let its workers finish, redrive any dead \
-                 letters that must still run, and delete the queue",
-                queue.name
-            ));
-        }
+pub(crate) async fn require_stopped(service: &MirrorService, link: &Link, topics: &[&str]) -> Result<Readers, String> {
+    if let Some(queue) = topics.iter().find_map(|topic| queues_of(service, topic).pop()) {
+        return Err(format!("{queue}; {QUEUE_FIX}"));
     }
+    let readers = groups_of(service, link, topics).await?;
+    if readers.active.is_empty() { Ok(readers) } else { Err(shortened(readers.active, MAX_LISTED).join("\n")) }
+}
+
+/// Returns a message for each queue that delivers a topic.
+pub(crate) fn queues_of(service: &MirrorService, topic: &str) -> Vec<String> {
+    let image = service.image();
+    let queues = image.topics().filter(|queue| queue.queue_source() == Some(topic));
+    queues.map(|queue| format!("the queue {} would deliver all records of {topic} again", queue.name)).collect()
+}
+
+/// Returns the groups that read these topics, or have done so.
+pub(crate) async fn groups_of(service: &MirrorService, link: &Link, topics: &[&str]) -> Result<Readers, String> {
+    let topics: BTreeSet<String> = topics.iter().map(|topic| (*topic).to_owned()).collect();
     let coordinators = service.by_leader(service.groups.group_partitions(), |id| *id);
     if !coordinators.leaderless.is_empty() {
         return Err(NO_COORDINATOR.to_owned());
@@ -50,12 +70,13 @@ pub(crate) async fn require_stopped(
         .led
         .into_iter()
         .map(|(broker, partitions)| ask::<Readers>(service, link, broker, Call::Readers(partitions, topics.clone())));
-    let mut all = Readers::default();
+    let mut all = Readers { commits: Some(Vec::new()), ..Readers::default() };
     for readers in try_join_all(calls).await? {
         all.stopped.extend(readers.stopped);
         all.active.extend(readers.active);
+        all.commits = all.commits.zip(readers.commits).map(|(one, other)| [one, other].concat());
     }
-    if all.active.is_empty() { Ok(all.stopped) } else { Err(shortened(all.active, MAX_LISTED).join("\n")) }
+    Ok(all)
 }
 
 /// Returns the readers in partitions of `__consumer_offsets` that this broker leads.
@@ -64,9 +85,15 @@ pub(crate) fn local(
     partitions: &[PartitionId],
     topics: &BTreeSet<String>,
 ) -> Result<Readers, String> {
-    let mut readers = Readers::default();
+    let (mut readers, mut commits) = (Readers::default(), Vec::new());
     for partition in partitions {
         for ((group, topic), reading) in service.groups.readers(*partition, topics).map_err(|_| NO_COORDINATOR)? {
+            let offsets =
+                service.commits(&group).map_err(|_| NO_COORDINATOR)?.into_iter().filter(|(key, _)| key.0 == topic);
+            commits.extend(offsets.map(|((topic, partition), LocalCommit { committed, is_copy })| {
+                let Committed { offset, metadata } = committed;
+                GroupCommit { topic, partition, group: group.clone(), offset, metadata, is_copy }
+            }));
             let fix = match reading {
                 Reading::Stopped => {
                     readers.stopped.insert(group);
@@ -78,5 +105,5 @@ pub(crate) fn local(
             readers.active.push(format!("the group {group} reads {topic} here; {fix}"));
         }
     }
-    Ok(readers)
+    Ok(Readers { commits: Some(commits), ..readers })
 }

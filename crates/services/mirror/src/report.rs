@@ -29,7 +29,7 @@ const MAX_GROUPS_LISTED: usize = 200;
 pub(crate) struct Report {
     pub(crate) partitions: BTreeMap<TopicId, BTreeMap<i32, Progress>>,
     pub(crate) problems: Vec<String>,
-    /// The groups that have committed further in a copy than at the source, each with an example.
+    /// The groups that have committed other offsets in a copy than at the source, each with an example.
     #[serde(default)]
     pub(crate) groups_ahead: BTreeMap<String, String>,
     pub(crate) bytes_per_second: u64,
@@ -42,12 +42,12 @@ impl Report {
         self.partitions.get(&id.topic)?.get(&id.index).copied()
     }
 
-    /// Returns a warning for each group that is ahead. Only the user knows if it has moved.
+    /// Returns a warning for each group that differs. Only the user knows if it has moved.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let warnings = self.groups_ahead.iter().map(|(group, example)| {
             format!(
-                "the group {group} has committed {example}; that is right if it has moved, but after a rehearsal, reset \
-                 its offsets here, or it will skip records"
+                "the group {group} has committed {example}; that is right if it has moved, but otherwise reset its offsets \
+                 here, or it will skip or repeat records"
             )
         });
         shortened(warnings.collect(), MAX_GROUPS_LISTED)

@@ -19,9 +19,10 @@ impl<'a> Batches<'a> {
         Batches { limits, open: None, finished: Vec::new() }
     }
 
-    /// Adds a record. It keeps its compression, without which it may be too large. The error has the fix.
+    /// Adds a record. It keeps its compression, unless the source would change that. The error has the fix.
     pub(super) fn push(&mut self, record: &RecordView<'_>, compression: Compression) -> Result<(), String> {
         self.limits.check(record)?;
+        let compression = self.limits.compression.unwrap_or(compression);
         let headers: Vec<Header<'_>> = record.headers.iter().collect();
         let parts =
             headers.iter().flat_map(|header| [Some(header.key), header.value]).chain([record.key, record.value]);

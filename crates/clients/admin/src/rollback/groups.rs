@@ -1,37 +1,42 @@
 //! The offsets of the groups that read a topic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, Committed, Topic, TopicPartition};
-use mirror_api::{Request, Response};
+use mirror_api::{GroupCommit, Request, Response, Step, TopicPlan};
 use model::ErrorCode;
 
 use super::{Mode, RollbackError};
 
-/// The offsets of a group in one topic, by partition.
-pub(super) type Offsets = BTreeMap<i32, Committed>;
+/// The offsets of groups, by name.
+pub(super) type Commits = BTreeMap<String, BTreeMap<TopicPartition, Committed>>;
 
-/// Returns the offsets of all groups in a topic. Fails if something still reads it.
-pub(super) async fn read(
-    client: &Client,
-    mirror: &str,
-    topic: &Topic,
-) -> Result<BTreeMap<String, Offsets>, RollbackError> {
-    let request = Request::CheckReaders { name: mirror.to_owned(), topic: topic.name.clone() };
-    let Response::Groups(groups) = client.mirror(&request).await? else {
-        return Err(RollbackError::Refused("the broker's response does not fit the request".to_owned()));
-    };
-    let groups = Vec::from_iter(groups);
-    let mut all = client.commits_of(&groups, Some(topic)).await?;
-    let mut found = BTreeMap::new();
-    for group in groups {
-        let commits = match all.remove(&group) {
-            Some(commits) => commits,
-            None => client.committed_with_metadata(&group).await?, // this request has an error
-        };
-        found.insert(group, in_topic(commits, &topic.name));
+/// Returns the offsets of all groups in a topic of the mirror. Fails if something still reads it.
+pub(super) async fn read_local(client: &Client, mirror: &str, topic: &str) -> Result<Vec<GroupCommit>, RollbackError> {
+    match client.mirror(&Request::Commits { name: mirror.to_owned(), topic: topic.to_owned() }).await? {
+        Response::Commits(commits) => Ok(commits),
+        _ => Err(RollbackError::Refused("the broker's response does not fit the request".to_owned())),
     }
-    Ok(found)
+}
+
+/// Returns the offsets that the same groups have at the source.
+pub(super) async fn read_source(
+    source: &Client,
+    topic: &Topic,
+    local: &[GroupCommit],
+) -> Result<Commits, RollbackError> {
+    let groups = Vec::from_iter(local.iter().map(|commit| commit.group.clone()).collect::<BTreeSet<_>>());
+    let mut all = source.commits_of(&groups, Some(topic)).await.map_err(RollbackError::Source)?;
+    for group in groups {
+        if !all.contains_key(&group) {
+            // This request has an error.
+            match source.committed_with_metadata(&group).await {
+                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
+                commits => drop(all.insert(group, commits.map_err(RollbackError::Source)?)),
+            }
+        }
+    }
+    Ok(all)
 }
 
 /// Returns a warning for each share group that has read a topic.
@@ -52,58 +57,40 @@ pub(super) async fn warn_of_share_groups(client: &Client, topic: &str) -> Result
     Ok(warnings)
 }
 
-fn in_topic(commits: BTreeMap<TopicPartition, Committed>, topic: &str) -> Offsets {
-    commits.into_iter().filter(|((name, _), _)| name == topic).map(|((_, index), commit)| (index, commit)).collect()
-}
-
-/// Returns those of a group's offsets that are beyond its offsets at the source. A group is never set back: it may have
-/// stayed at the source, or have moved back already.
-pub(super) async fn advances(
-    source: &Client,
-    group: &str,
-    topic: &str,
-    offsets: Offsets,
-    warnings: &mut Vec<String>,
-) -> Result<BTreeMap<TopicPartition, Committed>, RollbackError> {
-    let known = match source.committed_with_metadata(group).await {
-        Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
-        known => in_topic(known.map_err(RollbackError::Source)?, topic),
-    };
-    let at_source = |index: &i32| known.get(index).map_or(-1, |commit| commit.offset);
-    if let Some((index, commit)) = offsets.iter().find(|(index, commit)| commit.offset < at_source(index)) {
-        let (ours, theirs) = (commit.offset, at_source(index));
-        warnings.push(format!(
-            "the group {group} is further at the source, and stays there: in {topic}-{index} at {theirs}, not {ours}"
-        ));
+/// Returns the offsets that a plan commits at the source, with their metadata from this cluster.
+pub(super) fn moves(plan: &TopicPlan, local: &[GroupCommit]) -> Commits {
+    let metadata: BTreeMap<_, _> = local.iter().map(|it| ((&it.group, it.partition), &it.metadata)).collect();
+    let mut all = Commits::new();
+    for (index, step) in &plan.steps {
+        if let Step::MoveAtSource { group, to, .. } = step {
+            let commit = Committed { offset: *to, metadata: metadata[&(group, *index)].clone() };
+            all.entry(group.clone()).or_default().insert((plan.topic.clone(), *index), commit);
+        }
     }
-    let ahead = offsets.into_iter().filter(|(index, commit)| commit.offset > at_source(index));
-    Ok(ahead.map(|(index, commit)| ((topic.to_owned(), index), commit)).collect())
+    all
 }
 
 /// Commits offsets at the source, or checks that it would accept them.
-pub(super) async fn commit(
-    source: &Client,
-    group: &str,
-    offsets: &BTreeMap<TopicPartition, Committed>,
-    mode: Mode,
-) -> Result<(), RollbackError> {
-    let has_members = match mode {
-        Mode::Check => {
-            source.check_may_commit(group).await.map_err(RollbackError::Source)?;
-            match source.group(group).await {
-                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => false,
-                described => !described.map_err(RollbackError::Source)?.members.is_empty(),
+pub(super) async fn commit(source: &Client, commits: &Commits, mode: Mode) -> Result<(), RollbackError> {
+    for (group, offsets) in commits {
+        let has_members = match mode {
+            Mode::Check => {
+                source.check_may_commit(group).await.map_err(RollbackError::Source)?;
+                match source.group(group).await {
+                    Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => false,
+                    described => !described.map_err(RollbackError::Source)?.members.is_empty(),
+                }
             }
+            Mode::Write => match source.commit_with_metadata(group, offsets).await {
+                Err(err) if err.code() == Some(ErrorCode::UnknownMemberId) => true,
+                committed => committed.map(|()| false).map_err(RollbackError::Source)?,
+            },
+        };
+        if has_members {
+            return Err(RollbackError::Refused(format!(
+                "the group {group} has members at the source; stop them, and try again"
+            )));
         }
-        Mode::Write => match source.commit_with_metadata(group, offsets).await {
-            Err(err) if err.code() == Some(ErrorCode::UnknownMemberId) => true,
-            committed => committed.map(|()| false).map_err(RollbackError::Source)?,
-        },
-    };
-    if has_members {
-        return Err(RollbackError::Refused(format!(
-            "the group {group} has members at the source; stop them, and try again"
-        )));
     }
     Ok(())
 }

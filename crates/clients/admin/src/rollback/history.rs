@@ -1,11 +1,12 @@
-//! Checks that the source still has the records from before the promotion. After a restore from a backup, it can have others
-//! at the same offsets, and a rollback would drop the only copy of the right ones.
+//! Finds the end of the records from before the promotion, and checks that the source still has them. After a restore from a
+//! backup, it can have others at the same offsets, and a rollback would drop the only copy of the right ones.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{ClientError, Fetched};
 use mirror_api::UnmatchedKeys;
+use record::BatchHeader;
 
 use super::RollbackError;
 use super::partition::PartitionRollback;
@@ -16,16 +17,60 @@ const FIRST_WIDTH: i64 = 64;
 const WIDTH_FACTOR: i64 = 8;
 
 impl PartitionRollback<'_> {
+    /// Returns the offset up to which both sides have the same records.
+    pub(super) async fn common_end(&self) -> Result<i64, RollbackError> {
+        let promoted_at = self.sides.status.partitions[self.index as usize].promoted_at;
+        let Some(promoted_at) = promoted_at else { return self.check_nothing_in_common().await.map(|()| 0) };
+        self.check_history(promoted_at).await?;
+        // A forced promotion records its position while batches are still being copied.
+        let (mut end, start) = (promoted_at, promoted_at.max(self.local.start).max(self.source.start));
+        let mut rest = start..self.local.end.min(self.source.end);
+        while let Some(ours) = self.fetch_local(&mut rest).await? {
+            let ours: BTreeMap<i64, BatchHeader> = ours.batches().map(|batch| (batch.base_offset(), *batch)).collect();
+            let mut part = ours.keys().next().copied().unwrap_or(rest.start)..rest.start;
+            while let Some(theirs) = self.fetch_source(&mut part).await? {
+                for theirs in theirs.batches() {
+                    match ours.get(&theirs.base_offset()) {
+                        Some(ours) if ours.is_same_batch(&theirs) => end = theirs.last_offset() + 1,
+                        Some(_) => return Ok(end),
+                        None => {}
+                    }
+                }
+            }
+        }
+        Ok(end)
+    }
+
+    /// A partition has no position if it was added after the promotion, but also if it had no leader then, or had diverged.
+    async fn check_nothing_in_common(&self) -> Result<(), RollbackError> {
+        if self.local.end == 0 || self.source.end == 0 {
+            return Ok(());
+        }
+        let first =
+            |fetched: Option<Fetched>| fetched?.batches().next().map(|it| *it).filter(|it| it.base_offset() == 0);
+        let ours = first(self.fetch_local(&mut (self.local.start..1)).await?);
+        let theirs = first(self.fetch_source(&mut (self.source.start..1)).await?);
+        let is_other = |theirs: BatchHeader| {
+            Some(theirs.producer_id()) == self.sides.status.rollback_producer
+                || ours.is_some_and(|it| !it.is_same_batch(&theirs))
+        };
+        if theirs.is_some_and(is_other) {
+            return Ok(());
+        }
+        Err(RollbackError::other_history(&format!(
+            "it is unknown which records of {} the source has: it had stopped or had no leader at the promotion",
+            self.name()
+        )))
+    }
+
     /// Compares the last records that both sides have. Earlier ones are not read: two histories end with equal records
     /// and timestamps only if somebody has replayed them.
-    pub(super) async fn check_history(&self) -> Result<(), RollbackError> {
-        if self.source.end < self.promoted_at {
-            return Err(
-                self.diverged(&format!("was truncated to offset {} from {}", self.source.end, self.promoted_at))
-            );
+    async fn check_history(&self, promoted_at: i64) -> Result<(), RollbackError> {
+        if self.source.end < promoted_at {
+            return Err(self.diverged(&format!("was truncated to offset {} from {promoted_at}", self.source.end)));
         }
         let start = self.local.start.max(self.source.start);
-        let end = self.promoted_at.min(self.local.end);
+        let end = promoted_at.min(self.local.end);
         let mut unsearched = start..end;
         let mut width = FIRST_WIDTH;
         while !unsearched.is_empty() {

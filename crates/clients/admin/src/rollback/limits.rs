@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use client::{Client, ClientError, Resource};
 use model::{Clock, ErrorCode, SystemClock};
-use record::RecordView;
+use record::{Compression, RecordView};
 
 /// The problem of a topic that stores records in a format from before Kafka 0.11, with its fix.
 pub(super) const OLD_FORMAT: &str =
@@ -18,6 +18,8 @@ pub(super) struct Limits {
     /// False if the user may not read the settings. There are no limits to check then.
     are_known: bool,
     pub(super) max_batch_bytes: usize,
+    /// The compression in which the topic stores all batches, if it has one. The size limit applies after it.
+    pub(super) compression: Option<Compression>,
     pub(super) min_in_sync: usize,
     pub(super) replaces_timestamps: bool,
     /// True if the topic stores records in a format from before Kafka 0.11, which has no producer ids.
@@ -48,7 +50,14 @@ impl Limits {
         let has = |name, word| settings.get(name).is_some_and(|value| value.contains(word));
         Limits {
             are_known: !settings.is_empty(),
-            max_batch_bytes: count("max.message.bytes").unwrap_or(usize::MAX),
+            max_batch_bytes: ["max.message.bytes", "segment.bytes"]
+                .into_iter()
+                .filter_map(count)
+                .fold(usize::MAX, usize::min),
+            compression: match settings.get("compression.type") {
+                Some(&"uncompressed") => Some(Compression::None),
+                name => Compression::ALL.into_iter().find(|it| name == Some(&it.name())),
+            },
             min_in_sync: count("min.insync.replicas").unwrap_or(0),
             replaces_timestamps: has("message.timestamp.type", "LogAppendTime"),
             has_old_format: settings

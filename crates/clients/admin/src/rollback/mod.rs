@@ -1,12 +1,14 @@
 //! Undoes the promotion of a mirrored topic: writes its new records to the source, and moves its groups there.
 //!
+//! This module gathers the facts of both sides, and executes the plan that [`mirror_api::plan`] makes of them.
+//!
 //! A rollback can be interrupted at any point, and repeated. The topic stays read-only meanwhile, and keeps its records
 //! until the source has all of them. `docs/architecture/decisions/0033-rollbacks-resume-from-the-source.md` has the reasons.
 //!
 //! | module | job |
 //! |---|---|
 //! | `partition` | finds what the source has of a partition, and writes the rest |
-//! | `history` | checks that the source still has the records from before the promotion |
+//! | `history` | finds the end of the records from before the promotion, and checks that the source still has them |
 //! | `limits` | the records that a topic accepts and keeps |
 //! | `written` | the records that earlier runs have written |
 //! | `batches`, `writer` | packs records into batches for the source; sends them |
@@ -20,23 +22,29 @@ mod partition;
 mod writer;
 mod written;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::{StreamExt, TryStreamExt, stream};
-use mirror_api::{Request, Selection, TopicState, TopicStatus, check_cluster_id, is_same_topic};
+use mirror_api::{
+    Facts, Flag, GroupCommit, Logs, Positions, Request, Selection, TopicPlan, TopicState, TopicStatus,
+    check_cluster_id, is_same_topic,
+};
 use model::TopicId;
 use tokio::time::{Instant, sleep};
 
 use limits::Limits;
-use partition::{PartitionRollback, Replayed};
+use partition::{PartitionRollback, Survey};
 
 /// The number of partitions that are written at a time.
 const CONCURRENT_PARTITIONS: usize = 16;
 
 /// The interval of the checks for open transactions.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The number of times that groups are moved, if the source deletes their records or they commit there meanwhile.
+const MAX_ROUNDS: usize = 5;
 
 /// The rollback of topics of one mirror.
 pub struct Rollback<'a> {
@@ -46,32 +54,21 @@ pub struct Rollback<'a> {
     pub source: &'a Client,
     /// The mirror's name.
     pub mirror: &'a str,
-    /// The findings that don't stop the rollback.
-    pub accepts: Accepts,
-}
-
-/// The findings that a user has accepted. Each has its own flag, so that following one refusal's advice hides no other.
-#[derive(Clone, Copy, Default)]
-pub struct Accepts {
-    /// The source has got other records since the promotion.
-    pub other_records: bool,
-    /// The source deletes records that this cluster has.
-    pub loss: bool,
-    /// Records of an interrupted run must be written again.
-    pub duplicates: bool,
+    /// The risks that the user accepts.
+    pub accepts: &'a [Flag],
 }
 
 /// The result for one topic.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct RolledBack {
-    /// The number of records that this run has written.
+    /// The plan.
+    pub plan: TopicPlan,
+    /// The number of records that this run writes.
     pub records: i64,
     /// The number of records that interrupted runs have written.
     pub earlier_records: i64,
-    /// The groups whose offsets this run has committed.
-    pub groups: Vec<String>,
-    /// Things that did not go back exactly.
-    pub warnings: Vec<String>,
+    /// The groups whose offsets this run commits.
+    pub groups: BTreeSet<String>,
 }
 
 /// The reason why a rollback has ended early.
@@ -91,8 +88,8 @@ pub enum RollbackError {
 impl RollbackError {
     fn other_history(evidence: &str) -> Self {
         RollbackError::Refused(format!(
-            "{evidence}, so a rollback would lose records that only this cluster has; keep the topic here, or save its \
-             records and replace them with `tidelog mirror resync --force`"
+            "{evidence}, so a rollback could lose or double records; keep the topic here, or save its new records, replace \
+             it with `tidelog mirror resync --force --accept-loss`, and write them to the source yourself"
         ))
     }
 }
@@ -103,13 +100,7 @@ struct Sides {
     local: Topic,
     source: Topic,
     limits: Limits,
-}
-
-/// A reason why records may be lost.
-#[derive(Clone)]
-struct Loss {
-    problem: String,
-    fix: String,
+    selection: Selection,
 }
 
 /// The effect of a pass over a topic.
@@ -121,10 +112,11 @@ enum Mode {
 }
 
 impl Rollback<'_> {
-    /// Checks everything that [`run`](Self::run) needs, and returns what it would do. Changes nothing.
+    /// Checks everything that [`run`](Self::run) needs, except for the risks of the plan, and returns what it would do.
+    /// Changes nothing.
     ///
     /// # Errors
-    /// A cluster fails, the source has grown or would reject a record, or a group has members.
+    /// A cluster fails, the source has another history or would reject a record, or a group has members.
     pub async fn dry_run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
         let Some(sides) = self.sides(topic).await? else { return Ok(None) };
         if self.source.read_only_topics().await.map_err(RollbackError::Source)?.contains_key(topic) {
@@ -135,24 +127,31 @@ impl Rollback<'_> {
         }
         self.source.check_may_read_and_write(topic).await.map_err(RollbackError::Source)?;
         self.source.new_producer_id().await.map_err(RollbackError::Source)?; // it may need a permission of its own
-        let (mut plan, _) = self.transfer(&sides, Mode::Check).await?;
-        plan.warnings.extend(groups::warn_of_share_groups(self.local, topic).await?);
-        Ok(Some(plan))
+        let commits = groups::read_local(self.local, self.mirror, topic).await?;
+        Ok(Some(self.prepare(&sides, &commits).await?.0))
     }
 
     /// Rolls a topic back. Returns `None` if it is a copy already.
     ///
     /// # Errors
-    /// As for [`dry_run`](Self::dry_run). The topic may then stay read-only.
+    /// As for [`dry_run`](Self::dry_run), and a risk that is not accepted. The topic may then stay read-only.
     pub async fn run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
         let Some(Sides { status, .. }) = self.sides(topic).await? else { return Ok(None) };
         let (name, id) = (self.mirror.to_owned(), status.id);
         let producer = self.source.new_producer_id().await.map_err(RollbackError::Source)?;
         self.local.mirror(&Request::BeginRollback { name: name.clone(), topic: id, producer }).await?;
         let Some(sides) = self.wait_until_read_only(topic, id).await? else { return Ok(None) };
-        let (result, replayed) = self.transfer(&sides, Mode::Write).await?;
-        let ends = replayed.iter().map(|partition| partition.end).collect();
-        let keeps_records = replayed.iter().all(|partition| partition.is_still_a_copy);
+        let commits = groups::read_local(self.local, self.mirror, topic).await?;
+        let (mut result, mut surveys) = self.prepare(&sides, &commits).await?;
+        result.plan.check(self.accepts).map_err(RollbackError::Refused)?;
+        let writes: Vec<_> = surveys.iter().map(Survey::write).collect();
+        stream::iter(writes).buffer_unordered(CONCURRENT_PARTITIONS).try_collect::<()>().await?;
+        if groups::read_local(self.local, self.mirror, topic).await? != commits {
+            return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
+        }
+        self.move_groups(&sides, &commits, &mut surveys, &mut result).await?;
+        let ends = surveys.iter().map(|survey| survey.partition.local.end).collect();
+        let keeps_records = surveys.iter().all(Survey::is_still_a_copy);
         self.local.mirror(&Request::FinishRollback { name, topic: id, ends, keeps_records }).await?;
         Ok(Some(result))
     }
@@ -167,7 +166,8 @@ impl Rollback<'_> {
             Some(topic) if topic.state == TopicState::Reversing => return refuse(format!("{name} was not promoted")),
             Some(topic) => topic,
         };
-        Selection::new(&mirror.options).and_then(|it| it.require_topic(name)).map_err(RollbackError::Refused)?;
+        let selection = Selection::new(&mirror.options).map_err(RollbackError::Refused)?;
+        selection.require_topic(name).map_err(RollbackError::Refused)?;
         let mut catalog = self.source.catalog(Some(&[name])).await.map_err(RollbackError::Source)?;
         check_cluster_id(&mirror.cluster_id, &catalog.cluster_id).map_err(RollbackError::Refused)?;
         let Some(source) = catalog.topics.remove(name) else {
@@ -185,6 +185,7 @@ impl Rollback<'_> {
         }
         Ok(Some(Sides {
             status,
+            selection,
             local: self.local.topic(name).await?,
             source,
             limits: Limits::of(self.source, name).await.map_err(RollbackError::Source)?,
@@ -212,73 +213,104 @@ impl Rollback<'_> {
         }
     }
 
-    /// Writes the records, and commits the offsets.
-    async fn transfer(&self, sides: &Sides, mode: Mode) -> Result<(RolledBack, Vec<Replayed>), RollbackError> {
-        let topic = &sides.local.name;
-        let read_commits = || groups::read(self.local, self.mirror, &sides.local);
-        let commits = read_commits().await?;
-        let partitions = self.partitions(sides).await?;
-        let has_new_records = partitions.iter().any(|partition| partition.local.end > partition.promoted_at);
-        let (mut warnings, loss) =
-            if has_new_records { self.compare_settings(sides).await? } else { Default::default() };
-        let groups_of =
-            |index| commits.iter().filter_map(move |(group, all)| Some((group.as_str(), all.get(&index)?.offset)));
-        let replays =
-            partitions.iter().map(|it| it.replay(groups_of(it.index).map(|(_, offset)| offset).collect(), mode));
-        let mut replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
-        let mut starts: BTreeMap<i32, i64> = partitions.iter().map(|it| (it.index, it.source.start)).collect();
-        if mode == Mode::Write {
-            // The new records may have pushed others out of the source's retention.
-            let indexes: Vec<i32> = starts.keys().copied().collect();
-            let now = self.source.list_offsets(&sides.source, &indexes, OffsetAt::Start).await;
-            starts.extend(now.map_err(RollbackError::Source)?);
+    /// Reads both sides, and returns the plan. Fails if the source would reject one of its steps.
+    async fn prepare<'a>(
+        &'a self,
+        sides: &'a Sides,
+        commits: &[GroupCommit],
+    ) -> Result<(RolledBack, Vec<Survey<'a>>), RollbackError> {
+        let surveys = self.partitions(sides).await?.into_iter().map(|partition| {
+            let offsets = commits_in(commits, partition.index).iter().map(|commit| commit.offset).collect();
+            partition.survey(offsets)
+        });
+        let surveys: Vec<_> = surveys.collect();
+        let surveys: Vec<Survey> = stream::iter(surveys).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        let mut plan = self.plan(sides, commits, &surveys).await?;
+        let records = surveys.iter().map(|survey| survey.replay.records).sum();
+        let earlier_records = surveys.iter().map(|survey| survey.replay.earlier_records).sum();
+        if records + earlier_records > 0 {
+            self.compare_settings(sides, &mut plan).await?;
         }
-        for (partition, replayed) in partitions.iter().zip(&mut replayed) {
-            partition.note_deletions(starts[&partition.index], replayed, groups_of(partition.index));
-        }
-        if mode == Mode::Write && read_commits().await? != commits {
-            return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
-        }
-        // One flag accepts all losses, so the refusal names all of them.
-        let losses: Vec<Loss> = loss.into_iter().chain(replayed.iter().filter_map(|it| it.loss.clone())).collect();
-        if !losses.is_empty() && !self.accepts.loss {
-            let lines = losses.iter().map(|Loss { problem, fix }| format!("{problem}; {fix}, or add --accept-loss"));
-            return Err(RollbackError::Refused(lines.collect::<Vec<_>>().join("\n")));
-        }
-        warnings.extend(losses.into_iter().map(|loss| loss.problem));
-        warnings.extend(replayed.iter().flat_map(|partition| partition.warnings.clone()));
-        let mut result = RolledBack {
-            records: replayed.iter().map(|partition| partition.records).sum(),
-            earlier_records: replayed.iter().map(|partition| partition.earlier_records).sum(),
-            warnings,
-            groups: Vec::new(),
-        };
-        for (group, mut offsets) in commits {
-            for (index, replayed) in (0..).zip(&replayed) {
-                offsets.entry(index).and_modify(|commit| commit.offset = replayed.offsets[&commit.offset]);
-            }
-            let ahead = groups::advances(self.source, &group, topic, offsets, &mut result.warnings).await?;
-            if !ahead.is_empty() {
-                groups::commit(self.source, &group, &ahead, mode).await?;
-                result.groups.push(group);
-            }
-        }
-        Ok((result, replayed))
+        plan.notes.extend(groups::warn_of_share_groups(self.local, &sides.local.name).await?);
+        let moves = groups::moves(&plan, commits);
+        groups::commit(self.source, &moves, Mode::Check).await?;
+        Ok((RolledBack { plan, records, earlier_records, groups: moves.into_keys().collect() }, surveys))
     }
 
-    /// Returns warnings about the source's settings, and a loss unless the source is known to keep the new records.
-    async fn compare_settings(&self, sides: &Sides) -> Result<(Vec<String>, Option<Loss>), RollbackError> {
+    /// Returns the plan for the offsets that the groups have at the source now.
+    async fn plan(
+        &self,
+        sides: &Sides,
+        commits: &[GroupCommit],
+        surveys: &[Survey<'_>],
+    ) -> Result<TopicPlan, RollbackError> {
+        let (topic, theirs) = (&sides.local.name, groups::read_source(self.source, &sides.source, commits).await?);
+        let facts = surveys.iter().map(|Survey { partition, replay, .. }| {
+            let key = (topic.clone(), partition.index);
+            let groups =
+                commits_in(commits, partition.index).iter().map(|GroupCommit { group, offset, is_copy, .. }| {
+                    let at_source = theirs.get(group).and_then(|all| Some(all.get(&key)?.offset));
+                    let is_mirrored = sides.selection.has_group(group);
+                    (group.clone(), Positions { here: *offset, is_copy: *is_copy, at_source, is_mirrored })
+                });
+            let logs =
+                Logs { local: partition.local.clone(), source: partition.source.clone(), groups: groups.collect() };
+            Facts::Rollback(logs, replay.clone())
+        });
+        Ok(mirror_api::plan(topic, &facts.collect::<Vec<_>>()))
+    }
+
+    /// Commits the groups' offsets at the source. Its retention goes on meanwhile, and the new records may have pushed others
+    /// out. So the plan is made and checked again before and after the commits, and is added to `result` after a deletion.
+    async fn move_groups(
+        &self,
+        sides: &Sides,
+        commits: &[GroupCommit],
+        surveys: &mut [Survey<'_>],
+        result: &mut RolledBack,
+    ) -> Result<(), RollbackError> {
+        let indexes: Vec<i32> = surveys.iter().map(|survey| survey.partition.index).collect();
+        for _ in 0..MAX_ROUNDS {
+            let starts = self.source.list_offsets(&sides.source, &indexes, OffsetAt::Start).await;
+            let starts = starts.map_err(RollbackError::Source)?;
+            let mut has_deleted = false;
+            for Survey { partition, .. } in surveys.iter_mut() {
+                let start = offset_in(&starts, &sides.source, partition.index)?;
+                has_deleted |= std::mem::replace(&mut partition.source.start, start) != start;
+            }
+            let plan = self.plan(sides, commits, surveys).await?;
+            plan.check(self.accepts).map_err(RollbackError::Refused)?;
+            let moves = groups::moves(&plan, commits);
+            if has_deleted {
+                result.plan.steps.extend(plan.steps);
+                result.plan.risks.extend(plan.risks);
+            }
+            if moves.is_empty() {
+                return Ok(());
+            }
+            groups::commit(self.source, &moves, Mode::Write).await?;
+            result.groups.extend(moves.into_keys());
+        }
+        Err(RollbackError::Refused(format!(
+            "the offsets of {} keep changing at the source; try again",
+            sides.local.name
+        )))
+    }
+
+    /// Adds notes about the source's settings, and a risk unless the source is known to keep the new records.
+    async fn compare_settings(&self, sides: &Sides, plan: &mut TopicPlan) -> Result<(), RollbackError> {
         let topic = &sides.local.name;
-        let problem = format!("the source may delete records of {topic} that this cluster would keep");
-        let fix = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?).err();
-        let mut warnings = Vec::new();
+        if let Err(fix) = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?) {
+            let problem = format!("the source may delete records of {topic} that this cluster would keep");
+            plan.add_risk(Flag::AcceptLoss, problem, &fix);
+        }
         if sides.limits.replaces_timestamps {
-            warnings.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
+            plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
         }
         if sides.source.partitions.iter().any(|partition| partition.in_sync.len() < sides.limits.min_in_sync) {
-            warnings.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"));
+            plan.notes.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"));
         }
-        Ok((warnings, fix.map(|fix| Loss { problem, fix })))
+        Ok(())
     }
 
     /// Returns all partitions, with the offsets that both sides have now.
@@ -294,17 +326,23 @@ impl Rollback<'_> {
                 format!("{topic} gets writes at the source, or has an open transaction; try again when it has ended");
             return Err(RollbackError::Refused(reason));
         }
-        let offset = |offsets: &BTreeMap<i32, i64>, index| offsets.get(&index).copied().unwrap_or(0);
-        let partitions = indexes.into_iter().zip(&sides.status.partitions).map(|(index, status)| PartitionRollback {
-            clusters: self,
-            sides,
-            index,
-            promoted_at: status.promoted_at.unwrap_or(0),
-            local: offset(&starts, index)..offset(&ends, index),
-            source: offset(&source_starts, index)..offset(&source_ends, index),
+        let partitions = indexes.into_iter().map(|index| {
+            let offset = |offsets| offset_in(offsets, &sides.local, index);
+            let (local, source) = (offset(&starts)?..offset(&ends)?, offset(&source_starts)?..offset(&source_ends)?);
+            Ok(PartitionRollback { clusters: self, sides, index, local, source })
         });
-        Ok(partitions.collect())
+        partitions.collect()
     }
+}
+
+/// Returns the commits of one partition. They are all in one topic, and in order.
+fn commits_in(commits: &[GroupCommit], index: i32) -> &[GroupCommit] {
+    &commits[commits.partition_point(|it| it.partition < index)..commits.partition_point(|it| it.partition <= index)]
+}
+
+fn offset_in(offsets: &BTreeMap<i32, i64>, topic: &Topic, index: i32) -> Result<i64, RollbackError> {
+    let unknown = || RollbackError::Refused(format!("the offsets of {}-{index} are unknown; try again", topic.name));
+    offsets.get(&index).copied().ok_or_else(unknown)
 }
 
 /// Returns the first offsets of partitions, and their ends.

@@ -4,167 +4,130 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Fetched, Topic};
+use mirror_api::Replay;
 use record::Marker;
 
 use super::batches::Batches;
 use super::writer::Writer;
 use super::written::Written;
-use super::{Loss, Mode, Rollback, RollbackError, Sides};
+use super::{Mode, Rollback, RollbackError, Sides};
 
 /// The rollback of one partition.
 pub(super) struct PartitionRollback<'a> {
     pub(super) clusters: &'a Rollback<'a>,
     pub(super) sides: &'a Sides,
     pub(super) index: i32,
-    /// The offset up to which both sides have the same records.
-    pub(super) promoted_at: i64,
     /// The offsets of each side.
     pub(super) local: Range<i64>,
     pub(super) source: Range<i64>,
 }
 
-/// The result for one partition.
-#[derive(Default)]
-pub(super) struct Replayed {
-    /// The number of records that this run has written.
-    pub(super) records: i64,
-    /// The number of records that interrupted runs have written.
-    pub(super) earlier_records: i64,
-    /// The source's offset for each requested local one.
-    pub(super) offsets: BTreeMap<i64, i64>,
-    /// The source's offset for the first new record.
-    first_offset: i64,
-    /// The local log end offset.
-    pub(super) end: i64,
-    /// True if nothing was added or deleted since the promotion, so that the mirror can continue the log.
-    pub(super) is_still_a_copy: bool,
-    pub(super) warnings: Vec<String>,
-    pub(super) loss: Option<Loss>,
+/// A partition whose two sides have been read.
+pub(super) struct Survey<'a> {
+    pub(super) partition: PartitionRollback<'a>,
+    pub(super) replay: Replay,
+    written: Written,
 }
 
-impl PartitionRollback<'_> {
-    /// Writes the records that the source lacks, and translates `offsets`.
-    pub(super) async fn replay(&self, offsets: BTreeSet<i64>, mode: Mode) -> Result<Replayed, RollbackError> {
-        self.check_history().await?;
-        let mut warnings = Vec::new();
-        let mut written = self.find_written(&mut warnings).await?;
-        loop {
-            if let Some(replayed) = self.replay_after(&written, offsets.clone(), mode).await? {
-                return Ok(Replayed { warnings, ..replayed });
-            }
-            self.require_duplicates("has lost records since an earlier run", &mut warnings)?;
+impl Survey<'_> {
+    /// Writes the records that the source lacks.
+    pub(super) async fn write(&self) -> Result<(), RollbackError> {
+        if self.replay.records == 0 {
+            return Ok(());
+        }
+        let mut done = Replay { common_end: self.replay.common_end, ..Replay::default() };
+        let is_aligned = self.partition.replay(&self.written, BTreeSet::new(), &mut done, Mode::Write).await?;
+        if is_aligned && done.records == self.replay.records {
+            return Ok(());
+        }
+        Err(RollbackError::Refused(format!("{} has changed here meanwhile; try again", self.partition.name())))
+    }
+
+    /// Returns true if nothing was added or deleted since the promotion, so that the mirror can continue the log.
+    pub(super) fn is_still_a_copy(&self) -> bool {
+        let PartitionRollback { local, source, .. } = &self.partition;
+        local.end == self.replay.common_end && local.start <= source.start && source.start <= local.end
+    }
+}
+
+impl<'a> PartitionRollback<'a> {
+    /// Finds the records that the source lacks, checks that it accepts them, and translates `offsets`.
+    pub(super) async fn survey(self, offsets: BTreeSet<i64>) -> Result<Survey<'a>, RollbackError> {
+        let mut replay = Replay { common_end: self.common_end().await?, ..Replay::default() };
+        let mut written = self.read_source(&mut replay).await?;
+        if !self.replay(&written, offsets.clone(), &mut replay, Mode::Check).await? {
+            replay.doubt = Some("has lost records since an earlier run");
             written = Written::none_after(written.next.epoch);
+            self.replay(&written, offsets, &mut replay, Mode::Check).await?;
         }
+        Ok(Survey { partition: self, replay, written })
     }
 
-    /// Completes the result of [`replay`](Self::replay) with what the source has deleted before `start`. Each group has its local offset.
-    pub(super) fn note_deletions<'g>(
-        &self,
-        start: i64,
-        replayed: &mut Replayed,
-        groups: impl Iterator<Item = (&'g str, i64)>,
-    ) {
-        // The source may also have deleted records that the rollback has written.
-        let dropped =
-            self.local.start..if replayed.first_offset >= start { start.min(self.promoted_at) } else { start };
-        replayed.loss = self.find_loss(&dropped, groups.map(|(group, offset)| (group, replayed.offsets[&offset])));
-        replayed.is_still_a_copy = self.local.end == self.promoted_at && self.local.start <= start;
-        // A consumer whose offset is below the start could be reset to the end.
-        replayed.offsets.values_mut().for_each(|offset| *offset = start.max(*offset));
-        replayed.warnings.extend(self.compare_starts(start, dropped));
-        replayed.warnings.iter_mut().for_each(|warning| *warning = format!("{} {warning}", self.name()));
-    }
-
-    /// Finds the groups that have not read the dropped records. Each group has its offset at the source.
-    fn find_loss<'g>(&self, dropped: &Range<i64>, groups: impl Iterator<Item = (&'g str, i64)>) -> Option<Loss> {
-        let behind = groups.filter(|(_, offset)| *offset < dropped.end && !dropped.is_empty());
-        let (readers, fix) = match &behind.map(|(group, _)| group).collect::<Vec<_>>()[..] {
-            [] => return None,
-            [one] => (format!("the group {one} has"), "let it read them here first"),
-            several => (format!("the groups {} have", several.join(", ")), "let them read the records here first"),
-        };
-        let (name, end) = (self.name(), dropped.end);
-        let problem = format!("{readers} not read {name} up to offset {end}, and the source has deleted those records");
-        Some(Loss { problem, fix: fix.to_owned() })
-    }
-
-    /// Returns warnings about the records that only one side has deleted.
-    fn compare_starts(&self, source_start: i64, dropped: Range<i64>) -> impl Iterator<Item = String> {
-        let cases = [
-            (dropped, "only here, which will be dropped"),
-            (source_start..self.local.start.min(self.promoted_at), "only at the source, which will come back"),
-            (self.promoted_at..self.local.start, "no longer, so this run can't write them"),
-        ];
-        let cases = cases.into_iter().filter(|(offsets, _)| !offsets.is_empty());
-        cases.map(|(offsets, fate)| format!("has the offsets {} to {} {fate}", offsets.start, offsets.end - 1))
-    }
-
-    /// Fails unless the user accepts that all new records are written again.
-    fn require_duplicates(&self, cause: &str, warnings: &mut Vec<String>) -> Result<(), RollbackError> {
-        let problem = format!("{cause}, so it is unknown which of its new records the source has got");
-        if !self.clusters.accepts.duplicates {
-            let name = self.name();
-            return Err(RollbackError::Refused(format!(
-                "{name} {problem}; add --accept-duplicates to write all of them"
-            )));
-        }
-        warnings.push(format!("{problem}; all are written"));
-        Ok(())
-    }
-
-    /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.
-    async fn find_written(&self, warnings: &mut Vec<String>) -> Result<Written, RollbackError> {
-        let (mut written, mut rest) = (Written::default(), self.promoted_at.max(self.source.start)..self.source.end);
-        let (mut first_foreign, mut has_commit) = (None, false);
+    /// Reads the source from the promotion on. Returns the records of this rollback, and notes the others.
+    async fn read_source(&self, replay: &mut Replay) -> Result<Written, RollbackError> {
+        let common_end = replay.common_end;
+        let mut open = self.aborted_by_promotion(common_end).await?;
+        let (mut written, mut rest) = (Written::default(), common_end.max(self.source.start)..self.source.end);
+        let (mut foreign, mut continues_foreign, mut first_batch) = (Vec::<Range<i64>>::new(), false, None);
+        let mut first_unread = common_end;
         while let Some(fetched) = self.fetch_source(&mut rest).await? {
             for batch in fetched.visible_batches() {
-                if Some(batch.producer_id()) == self.sides.status.rollback_producer {
-                    written.note(&fetched, &batch).map_err(RollbackError::Source)?;
-                } else if self.clusters.accepts.other_records {
-                    first_foreign.get_or_insert(batch.base_offset());
-                } else {
-                    return Err(self.grown(batch.base_offset()));
+                let is_ours = Some(batch.producer_id()) == self.sides.status.rollback_producer;
+                match foreign.last_mut() {
+                    _ if is_ours => written.note(&fetched, &batch).map_err(RollbackError::Source)?,
+                    Some(range) if continues_foreign => range.end = batch.last_offset() + 1,
+                    _ => foreign.push(batch.base_offset().max(common_end)..batch.last_offset() + 1),
                 }
+                continues_foreign = !is_ours;
             }
-            has_commit |= fetched.batches().any(|batch| Marker::commits_of(&batch) == Some(true));
+            for batch in fetched.batches() {
+                first_batch.get_or_insert((batch.base_offset(), batch.count() > batch.last_offset_delta()));
+                let Some(commits) = Marker::commits_of(&batch) else { continue };
+                // If the promotion's markers are deleted here, a transaction may have begun anywhere.
+                let first = open.remove(&batch.producer_id()).or((self.local.start > common_end).then_some(0));
+                first_unread = first.filter(|_| commits).map_or(first_unread, |first| first.min(first_unread));
+            }
         }
-        if let Some(offset) = first_foreign {
-            warnings.push(format!(
-                "has other records at the source from offset {offset} on; groups that are beyond them here skip them"
-            ));
-        } else if has_commit {
-            warnings.push(
-                "has a transaction that the promotion aborted and the source committed; groups skip it".to_owned(),
-            );
-        }
-        if written.has_duplicates {
-            warnings.push("has a batch twice at the source, which had forgotten the producer".to_owned());
-        }
-        if written.count == 0 && self.source.start > self.promoted_at && self.local.end > self.promoted_at {
-            self.require_duplicates("got records at the source that are deleted already", warnings)?;
+        // Compaction may have removed a commit marker.
+        let committed = open.into_values().fold(first_unread, i64::min).max(self.source.start)..common_end;
+        if written.count == 0 && self.source.start > common_end {
+            replay.doubt = Some("got records at the source that are deleted already");
             // The source may still know the producer. Each earlier epoch has a record, and is at most 2 after the last.
-            written = Written::none_after(i16::try_from(2 * (self.source.end - self.promoted_at)).unwrap_or(i16::MAX));
+            written = Written::none_after(i16::try_from(2 * (self.source.end - common_end)).unwrap_or(i16::MAX));
+        } else if written.count == 0 && !foreign.is_empty() && first_batch != Some((common_end, true)) {
+            replay.doubt = Some("got records at the source that are compacted already");
         }
+        replay.foreign = (!committed.is_empty()).then_some(committed).into_iter().chain(foreign).collect();
+        replay.has_duplicates = written.has_duplicates;
         Ok(written)
     }
 
-    /// Skips the records that are written already, and writes the others. Returns `None` if the local log no longer begins
-    /// with those records.
-    async fn replay_after(
+    /// Returns the first offset of each transaction that was open at the promotion, by its producer.
+    async fn aborted_by_promotion(&self, common_end: i64) -> Result<BTreeMap<i64, i64>, RollbackError> {
+        let fetched = self.fetch_local(&mut (common_end.max(self.local.start)..self.local.end)).await?;
+        Ok(fetched.iter().flat_map(Fetched::aborted).filter(|(_, first)| *first < common_end).collect())
+    }
+
+    /// Skips the records that are written already, and checks or writes the others. Counts them in `replay`, and translates
+    /// `offsets`. Returns false if the local log no longer begins with the written records.
+    async fn replay(
         &self,
         written: &Written,
         mut offsets: BTreeSet<i64>,
+        replay: &mut Replay,
         mode: Mode,
-    ) -> Result<Option<Replayed>, RollbackError> {
-        let mut later = offsets.split_off(&(self.promoted_at + 1));
-        let mut offsets: BTreeMap<i64, i64> = offsets.into_iter().map(|offset| (offset, offset)).collect();
+    ) -> Result<bool, RollbackError> {
+        let common_end = replay.common_end;
+        let mut later = offsets.split_off(&(common_end + 1));
+        let mut translated: BTreeMap<i64, i64> = offsets.into_iter().map(|offset| (offset, offset)).collect();
+        let after = |count| if count == 0 { common_end } else { written.offset_of(count - 1, self.source.end) + 1 };
         let mut batches = Batches::new(&self.sides.limits);
         let mut writer = Writer { partition: self, mode, position: written.next, source_end: self.source.end };
         let rejected = |reason: String| self.rejected(&reason);
 
         let (mut count, mut is_aligned) = (0, true);
-        let (mut next_offset, mut is_after_gaps) = (self.promoted_at, false);
-        let mut rest = self.promoted_at.max(self.local.start)..self.local.end;
+        let (mut next_offset, mut is_after_gaps) = (common_end, false);
+        let mut rest = common_end.max(self.local.start)..self.local.end;
         while let Some(fetched) = self.fetch_local(&mut rest).await? {
             for batch in fetched.batches() {
                 is_after_gaps |= batch.base_offset() > next_offset || batch.count() <= batch.last_offset_delta();
@@ -174,9 +137,10 @@ impl PartitionRollback<'_> {
                 let compression = batch.attributes().compression().map_err(|err| rejected(err.to_string()))?;
                 fetched.for_each_in(&batch, &mut |record| {
                     while later.first().is_some_and(|offset| *offset <= record.offset) {
-                        offsets.extend(
-                            later.pop_first().map(|offset| (offset, written.offset_of(count, self.source.end))),
-                        );
+                        translated.extend(later.pop_first().map(|offset| (offset, after(count))));
+                    }
+                    if count == written.count {
+                        replay.first_unwritten = record.offset;
                     }
                     count += 1;
                     if count == written.count {
@@ -185,25 +149,20 @@ impl PartitionRollback<'_> {
                     if count > written.count { batches.push(&record, compression).map_err(rejected) } else { Ok(()) }
                 })?;
                 if !is_aligned {
-                    return Ok(None);
+                    return Ok(false);
                 }
                 writer.send_all(&mut batches.finished).await?;
             }
         }
         if count < written.count {
-            return Ok(None);
+            return Ok(false);
         }
         batches.finish();
         writer.send_all(&mut batches.finished).await?;
-        offsets.extend(later.into_iter().map(|offset| (offset, writer.source_end)));
-        Ok(Some(Replayed {
-            records: count - written.count,
-            earlier_records: written.count,
-            offsets,
-            first_offset: written.offset_of(0, self.source.end),
-            end: self.local.end,
-            ..Replayed::default()
-        }))
+        translated.extend(later.into_iter().map(|offset| (offset, after(count))));
+        (replay.records, replay.earlier_records) = (count - written.count, written.count);
+        (replay.translated, replay.first_at_source) = (translated, written.offset_of(0, self.source.end));
+        Ok(true)
     }
 
     pub(super) async fn fetch_local(&self, rest: &mut Range<i64>) -> Result<Option<Fetched>, RollbackError> {
@@ -242,10 +201,9 @@ impl PartitionRollback<'_> {
     }
 
     pub(super) fn grown(&self, offset: i64) -> RollbackError {
+        let name = self.name();
         RollbackError::Refused(format!(
-            "{} has records at the source that this cluster lacks, from offset {offset} on; stop their producer, and add \
-             --force to write behind them",
-            self.name()
+            "{name} got other records at the source from offset {offset} on; stop their producer, and try again"
         ))
     }
 }

@@ -53,7 +53,9 @@ impl Writer<'_> {
         let rejected = |reason: &str| self.partition.rejected(reason);
         let batch = builder.build().map_err(|err| rejected(&format!("records that can't be written: {err}")))?;
         if batch.len() > sides.limits.max_batch_bytes {
-            return Err(rejected(&format!("a record of {} bytes; raise max.message.bytes at the source", batch.len())));
+            let (bytes, or) =
+                (batch.len(), sides.limits.compression.map_or("", |_| ", or set compression.type=producer"));
+            return Err(rejected(&format!("a record of {bytes} bytes; raise max.message.bytes at the source{or}")));
         }
         if self.mode == Mode::Check {
             return Ok(());

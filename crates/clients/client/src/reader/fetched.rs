@@ -160,6 +160,11 @@ impl Fetched {
         BatchView::all(&self.batches).take_while(|batch| batch.base_offset() < self.end)
     }
 
+    /// Returns the producer id and the first offset of each aborted transaction that reaches into these batches.
+    pub fn aborted(&self) -> impl Iterator<Item = (i64, i64)> {
+        self.aborted.iter().map(|transaction| (transaction.producer_id.0, transaction.first_offset))
+    }
+
     /// Returns the batches without markers and without those of aborted transactions.
     pub fn visible_batches(&self) -> impl Iterator<Item = BatchView<'_>> {
         let mut aborted = AbortedBatches::new(&self.aborted);

@@ -146,7 +146,7 @@ impl<'a> Repair<'a> {
     async fn retry_and_log(&self) {
         let reason = self.retry().await.to_string();
         let Partition { topic, id, log, .. } = &*self.partition;
-        let offsets = log.corrupt_ranges();
+        let offsets: Vec<_> = log.corrupt_ranges().iter().map(|range| range.start..=range.end - 1).collect();
         if !offsets.is_empty() {
             tracing::error!(
                 %topic, index = id.index, ?offsets, reason,

@@ -11,20 +11,31 @@ use crate::effects::CallerId;
 use crate::groups::Groups;
 use crate::outbox::AfterWrite;
 use crate::reply::{CommitReply, CommittedPartition, CommittedTopic, Reply};
-use crate::request::{CommitPartition, CommitRequest, CommitTopic};
+use crate::request::{COPIED_COMMIT, CommitPartition, CommitRequest, CommitTopic};
 use crate::schema::{Key, encode_offset};
 use crate::store::CommittedOffset;
 
 impl Groups {
     pub(crate) fn commit(&mut self, context: Context<'_>, caller: CallerId, request: &CommitRequest) {
-        if let Err(error) = self.check_commit(context, request) {
-            return self.outbox.reply(caller, Reply::Commit(CommitReply::error(error, request)));
-        }
+        let subscribed = match self.check_commit(context, request) {
+            Ok(()) => None,
+            Err(ErrorCode::UnknownMemberId) if request.is_copy() => {
+                Some(self.subscribed_topics(context.store, &request.group).unwrap_or_default())
+            }
+            Err(error) => return self.outbox.reply(caller, Reply::Commit(CommitReply::error(error, request))),
+        };
+        // A mirror may copy offsets into a group with members, except those with which they read.
+        let is_in_use = |topic: &CommitTopic, partition: &CommitPartition| {
+            let is_own = |it: &CommittedOffset| it.leader_epoch != COPIED_COMMIT && it.topic_id == topic.id;
+            subscribed.as_ref().is_some_and(|topics| topics.as_ref().is_none_or(|it| it.contains(&topic.name)))
+                && context.store.offset(&request.group, &topic.name, partition.partition).is_some_and(is_own)
+        };
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let results = topic.partitions.iter().map(|partition| {
                 let error = match record(self.classic.config(), context.now_ms, request, (topic, partition)) {
+                    Ok(_) if is_in_use(topic, partition) => ErrorCode::UnknownMemberId,
                     Ok(record) => {
                         records.push(record);
                         ErrorCode::None

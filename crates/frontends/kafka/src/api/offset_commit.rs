@@ -11,7 +11,7 @@
 use std::sync::atomic::Ordering;
 
 use controller::ClusterImage;
-use coordinator::{CommitPartition, CommitRequest, CommitTopic, InTransaction};
+use coordinator::{COPIED_COMMIT, CommitPartition, CommitRequest, CommitTopic, InTransaction};
 use model::{ErrorCode, TopicId};
 use queues::CommitErrors;
 use security::Operation::Read;
@@ -133,7 +133,7 @@ fn existing_partitions(
         partitions.push(CommitPartition {
             partition: index,
             offset: partition.committed_offset,
-            leader_epoch: partition.committed_leader_epoch,
+            leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| *epoch != COPIED_COMMIT).unwrap_or(-1),
             metadata: partition.committed_metadata.as_ref().map(string),
         });
     }

@@ -18,17 +18,16 @@
 //! reads the partitions only after the next rebalance. So a broker that is no longer the group's coordinator forwards
 //! the request to the broker that is. While no coordinator is known for certain, the client is told to retry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::Broker;
 use bytes::Bytes;
 use controller::ClusterImage;
-use coordinator::CommittedOffset;
+use coordinator::{COPIED_COMMIT, CommittedOffset};
 use futures::future::join_all;
 use groups::Committed;
-use mirror::COPIED_COMMIT;
-use model::{ErrorCode, TopicId, TopicName};
+use model::{ErrorCode, PartitionId, TopicId, TopicName};
 use node::{is_queue, kinds};
 use partitions::Partition;
 use peer::Message;
@@ -104,8 +103,8 @@ pub(crate) fn serve(broker: &Broker, frame: Bytes) -> Result<Message, String> {
     Ok(Message::from(frame.to_bytes().slice(LENGTH_BYTES..)))
 }
 
-/// Returns the offsets of one group. With `require_stable`, an offset that an open transaction may soon replace is an
-/// error.
+/// Returns the offsets of one group. With `require_stable`, an offset that an open transaction or a mirror may soon
+/// replace is an error.
 async fn fetch(
     broker: &Arc<Broker>,
     version: i16,
@@ -113,14 +112,32 @@ async fn fetch(
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
     let image = broker.image();
-    match coordinated_partition(broker, &requested.group_id) {
+    let topic_id = |name: &str, id| image.topic(name).map_or(TopicId(id), |topic| topic.id);
+    let mut awaited = BTreeSet::new();
+    if require_stable && image.mirrors().next().is_some() {
+        let partitions = requested.topics.iter().flatten().flat_map(|it| {
+            let topic = topic_id(&it.name, it.topic_id);
+            it.partition_indexes.iter().map(move |&index| PartitionId { topic, index })
+        });
+        awaited = Box::pin(mirror::awaited_offsets(&broker.mirrors, &requested.group_id, partitions.collect())).await;
+    }
+    let mut response = match coordinated_partition(broker, &requested.group_id) {
         Ok(partition) => fetch_here(broker, &image, &partition, version, requested, require_stable),
         Err(ErrorCode::NotCoordinator) => {
             let found = ask_coordinator(broker, &image, version.max(BY_NAME), &requested, require_stable).await;
             found.unwrap_or_else(|| rejected(requested, ErrorCode::CoordinatorLoadInProgress))
         }
         Err(error) => rejected(requested, error),
+    };
+    for found in &mut response.topics {
+        let topic = topic_id(&found.name, found.topic_id);
+        for partition in &mut found.partitions {
+            if awaited.contains(&PartitionId { topic, index: partition.partition_index }) {
+                *partition = failed_partition(partition.partition_index, ErrorCode::UnstableOffsetCommit);
+            }
+        }
     }
+    response
 }
 
 /// Forwards a request to the group's current coordinator. Returns `None` if there is no other coordinator, or it does

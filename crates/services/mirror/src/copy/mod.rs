@@ -123,7 +123,7 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
 }
 
 /// Returns true if a partition is copied now. It is not while it is stopped, or while its topic or its mirror is paused.
-fn is_copied(node: &Node, link: &Link, id: PartitionId) -> bool {
+pub(crate) fn is_copied(node: &Node, link: &Link, id: PartitionId) -> bool {
     let image = node.image();
     let topic = image.topic_by_id(id.topic).and_then(|topic| topic.mirrored());
     topic.is_some_and(|it| it.state == TopicState::Copying && !it.stopped.contains_key(&id.index))

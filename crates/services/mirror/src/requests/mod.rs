@@ -6,7 +6,7 @@
 //! | `probe`, `plan` | checks that the source can be read; lists what will be copied, and what will not |
 //! | `status` | describes a mirror |
 //! | `promote` | opens topics for writes |
-//! | `resync` | drops topics and copies them again, also after a rollback |
+//! | `resync`, `resync_plan` | drops topics and copies them again, also after a rollback; gathers the facts for its plan |
 //! | `verify` | compares partitions with the source |
 
 mod create;
@@ -14,11 +14,11 @@ mod plan;
 mod probe;
 mod promote;
 mod resync;
+mod resync_plan;
 mod status;
 mod verify;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use controller::{MIRROR_VERSION, MirrorChange, SubmitError, TopicImage};
 use futures::future::try_join_all;
@@ -85,20 +85,22 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
             change(node, &link, MirrorChange::Resume { topics: read_only_topics(node, &link, &topics)?, accept_loss })
                 .await
         }
-        Request::Promote { name, topics, quiet_ms, force } => {
-            promote::promote(service, &*link(&name)?, &topics, Duration::from_millis(quiet_ms), force).await
-        }
+        Request::Promote(request) => promote::promote(service, &*link(&request.name)?, &request, false).await,
+        Request::PlanPromotion(request) => promote::promote(service, &*link(&request.name)?, &request, true).await,
         Request::Verify { name, topic, partition, from, more } => {
             let mut all =
                 verify::verify(service, &*link(&name)?, [vec![(topic, partition, from)], more].concat()).await?;
             Ok(if all.len() == 1 { Response::Compared(all.remove(0)) } else { Response::AllCompared(all) })
         }
-        Request::Resync { name, topics, force } => {
-            resync::resync(service, &*link(&name)?, &topics, force).await.map(Response::Resynced)
-        }
+        Request::Resync(request) => resync::resync(service, &*link(&request.name)?, &request, false).await,
+        Request::PlanResync(request) => resync::resync(service, &*link(&request.name)?, &request, true).await,
         Request::CheckReaders { name, topic } => {
             require_level_2(node, "a rollback")?;
-            readers::require_stopped(service, &*link(&name)?, &[&topic]).await.map(Response::Groups)
+            Ok(Response::Groups(readers::require_stopped(service, &*link(&name)?, &[&topic]).await?.stopped))
+        }
+        Request::Commits { name, topic } => {
+            require_level_2(node, "a rollback")?;
+            readers::require_stopped(service, &*link(&name)?, &[&topic]).await?.commits().map(Response::Commits)
         }
         Request::BeginRollback { name, topic, producer } => {
             require_level_2(node, "a rollback")?;

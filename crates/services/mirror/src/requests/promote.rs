@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::OffsetAt;
+use client::{Committed, OffsetAt, TopicPartition};
 use controller::{MirrorChange, TopicImage};
-use mirror_api::{Progress, Promotion, Response, TopicState, match_topics};
+use mirror_api::{Facts, Progress, Promote, Promotion, Response, TopicState, match_topics};
 use model::PartitionId;
 use security::{Acl, Operation, Permission, ResourceType};
 use tokio::time::{Instant, sleep, timeout};
@@ -28,8 +28,9 @@ const MAX_QUIET: Duration = Duration::from_secs(600);
 /// The time for which a forced promotion waits for the source, in each step.
 const FORCED_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The maximum wait for the copy's last records, and for partitions to accept writes. The interval of the checks.
+/// The maximum wait for the copy's last records, for leaders, and for partitions to accept writes. The interval of the checks.
 const LAG_TIMEOUT: Duration = Duration::from_secs(2);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -38,9 +39,18 @@ const MAX_CONFIRMATION_AGE_MS: i64 = 3_000;
 
 /// The maximum number of lines of one kind in a response.
 const MAX_LINES: usize = 50;
+const MAX_PLAN_LINES: usize = 10_000;
 
 /// The source's high watermarks.
 type Ends = BTreeMap<PartitionId, i64>;
+
+/// The result of the last copy of committed offsets.
+#[derive(Default)]
+struct LastCommits {
+    warnings: Vec<String>,
+    /// The offsets at the source of the groups that are beyond the copy.
+    ahead: BTreeMap<String, BTreeMap<TopicPartition, Committed>>,
+}
 
 /// The promotion of some read-only topics.
 struct Switch<'a> {
@@ -52,10 +62,10 @@ struct Switch<'a> {
 pub(super) async fn promote(
     service: &MirrorService,
     link: &Link,
-    names: &[String],
-    quiet: Duration,
-    force: bool,
+    &Promote { topics: ref names, quiet_ms, force, .. }: &Promote,
+    is_dry_run: bool,
 ) -> Result<Response, String> {
+    let quiet = Duration::from_millis(quiet_ms);
     if quiet > MAX_QUIET {
         return Err(format!("the quiet period is at most {} s", MAX_QUIET.as_secs()));
     }
@@ -72,15 +82,11 @@ pub(super) async fn promote(
     let all = Switch::of(service, link, names)?;
     let switch = all.read_only();
     all.check_problems(&problems, names)?;
-    let (mut warnings, mut ends) = (Vec::new(), None);
+    let (mut commits, mut ends) = (LastCommits::default(), None);
+    // A cancelled rollback gives up nothing.
+    let following = all.in_states(|state| state != TopicState::RollingBack);
     if force {
-        // A cancelled rollback gives up nothing.
-        let following = all.in_states(|state| state != TopicState::RollingBack);
-        warnings = following.prepare_forced().await;
-        let cancelled = switch.topics.iter().filter(|topic| !following.topics.contains(topic));
-        warnings.extend(cancelled.map(|topic| {
-            format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
-        }));
+        (commits, ends) = following.prepare_forced().await;
     } else if !switch.topics.is_empty() {
         let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
         let is_complete = |id, progress: Progress| {
@@ -93,14 +99,24 @@ pub(super) async fn promote(
             let lags = ends.iter().map(|(id, end)| (end - report.of(*id).map_or(0, |it| it.end)).max(0));
             return Ok(Response::Lagging(lags.fold(0, i64::saturating_add)));
         }
-        warnings = [switch.copy_last_commits().await?, switch.open_transactions(&report)].concat();
+        commits = switch.copy_last_commits().await?;
     }
-    let (report, _) = switch.wait_for(Duration::ZERO, &|_, _| true).await;
-    if let Some(ends) = &ends {
+    // Only a leader knows where the copy ends, which a rollback needs.
+    let (report, _) = following.wait_for(LEADER_TIMEOUT, &|_, _| true).await;
+    let quiet_ends = ends.as_ref().filter(|_| !force);
+    if let Some(ends) = quiet_ends {
         switch.check_quiet(ends).await?;
     }
+    let mut warnings = following.plan(&report, ends.as_ref(), commits);
+    warnings.extend(switch.topics.iter().filter(|topic| !following.topics.contains(topic)).map(|topic| {
+        format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
+    }));
     warnings.extend(report.warnings());
     warnings.extend(switch.copied_denials());
+    let topics = all.topics.iter().map(|topic| topic.name.to_string()).collect();
+    if is_dry_run {
+        return Ok(Response::Promoted(Promotion { topics, warnings }));
+    }
     let change =
         MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, common_ends(topic, &report))).collect());
     service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
@@ -108,13 +124,10 @@ pub(super) async fn promote(
         warnings
             .push("some partitions accept writes only when they have a leader; see `tidelog cluster status`".into());
     }
-    if let Some(ends) = ends {
-        warnings.extend(switch.late_writes(&ends).await?);
+    if let Some(ends) = quiet_ends {
+        warnings.extend(switch.late_writes(ends).await?);
     }
-    Ok(Response::Promoted(Promotion {
-        topics: all.topics.iter().map(|topic| topic.name.to_string()).collect(),
-        warnings,
-    }))
+    Ok(Response::Promoted(Promotion { topics, warnings }))
 }
 
 /// Returns the offsets up to which a topic's partitions have the source's records. They are not known for a partition
@@ -146,11 +159,6 @@ impl<'a> Switch<'a> {
         let (chosen, _) = match_topics(&names, arguments)?;
         let problems = problems.iter().filter(|(topic, _)| chosen.contains(topic.as_str()));
         fail_if_any(problems.map(|(_, problem)| problem.clone()).collect())
-    }
-
-    /// Returns each partition with its name.
-    fn partitions(&self) -> impl Iterator<Item = (PartitionId, String)> {
-        self.topics.iter().flat_map(|topic| topic.ids().map(|id| (id, format!("{}-{}", topic.name, id.index))))
     }
 
     /// Fails if a topic can't catch up.
@@ -240,8 +248,8 @@ impl<'a> Switch<'a> {
         }
     }
 
-    /// Copies the offsets of all groups. Returns a warning for each reader of the topics whose offsets may be old.
-    async fn copy_last_commits(&self) -> Result<Vec<String>, String> {
+    /// Copies the offsets of all groups. There is a warning for each reader of the topics whose offsets may be old.
+    async fn copy_last_commits(&self) -> Result<LastCommits, String> {
         let outcome = sync::copy_all_commits(self.service, self.link).await;
         fail_if_any(outcome.failures)?;
         let mut concerns: BTreeMap<String, &str> = BTreeMap::new();
@@ -256,23 +264,33 @@ impl<'a> Switch<'a> {
             }
         }
         let ahead = "has offsets at the source that the copy was not known to have; it may read records again";
-        concerns.extend(outcome.ahead.into_iter().map(|group| (group, ahead)));
+        concerns.extend(outcome.ahead.iter().map(|group| (group.clone(), ahead)));
         let active = "has members here, so its newer offsets at the source were not copied";
         concerns.extend(outcome.active.into_iter().map(|group| (group, active)));
-        let (commits, _) = sync::read_commits(self.link, &concerns.keys().cloned().collect::<Vec<_>>()).await;
+        let (mut commits, _) = sync::read_commits(self.link, &concerns.keys().cloned().collect::<Vec<_>>()).await;
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
         let readers = commits.iter().filter(|(_, offsets)| offsets.keys().any(|(topic, _)| names.contains(&**topic)));
         let warnings = readers.filter_map(|(group, _)| Some(format!("the group {group} {}", concerns.get(group)?)));
-        Ok(shortened(warnings.collect(), MAX_LINES))
+        let warnings = shortened(warnings.collect(), MAX_LINES);
+        commits.retain(|group, _| outcome.ahead.contains(group));
+        Ok(LastCommits { warnings, ahead: commits })
     }
 
-    fn open_transactions(&self, report: &Report) -> Vec<String> {
-        let open = self.partitions().filter_map(|(id, name)| Some((name, report.of(id)?.open_transactions)));
-        let lines = open.filter(|(_, count)| *count > 0).map(|(name, count)| match count {
-            1 => format!("{name}: 1 open transaction was aborted"),
-            count => format!("{name}: {count} open transactions were aborted"),
+    /// Returns the lines of the topics' plans.
+    fn plan(&self, report: &Report, ends: Option<&Ends>, LastCommits { warnings, ahead }: LastCommits) -> Vec<String> {
+        let lines = self.topics.iter().flat_map(|topic| {
+            let facts = |id: PartitionId| {
+                let key = (topic.name.to_string(), id.index);
+                let groups = ahead.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
+                let source_end = ends.map(|ends| ends[&id]);
+                Facts::Promotion { progress: report.of(id), source_end, groups: groups.collect() }
+            };
+            let plan = mirror_api::plan(topic.name.as_str(), &topic.ids().map(facts).collect::<Vec<_>>());
+            let stops = topic.mirrored().into_iter().flat_map(|it| &it.stopped);
+            let stops = stops.map(|(index, stop)| format!("{}-{index} had stopped: {}", topic.name, stop.reason));
+            plan.lines(&[]).into_iter().chain(stops)
         });
-        shortened(lines.collect(), MAX_LINES)
+        [shortened(lines.collect(), MAX_PLAN_LINES), warnings].concat()
     }
 
     /// Returns a warning for each copied ACL that denies writes to the topics. It may be meant only for the source.
@@ -290,51 +308,18 @@ impl<'a> Switch<'a> {
         shortened(denials.filter(applies).map(warning).collect(), MAX_LINES)
     }
 
-    /// Copies what the source still gives, and returns what may be missing.
-    async fn prepare_forced(&self) -> Vec<String> {
+    /// Copies the offsets that the source still gives, and returns its high watermarks if it responds.
+    async fn prepare_forced(&self) -> (LastCommits, Option<Ends>) {
         if self.topics.is_empty() {
-            return Vec::new();
+            return Default::default();
         }
         let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.ok().and_then(Result::ok);
         let commits = match ends {
             Some(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits()).await.ok().and_then(Result::ok),
             None => None,
         };
-        let (report, _) = self.wait_for(Duration::ZERO, &|_, _| true).await;
-        let missing = self.partitions().filter_map(|(id, name)| {
-            Some(format!("{name}: {}", missing(report.of(id), ends.as_ref().map(|ends| ends[&id]))?))
-        });
-        let stale =
-            || vec!["the last commits of groups were not copied, so consumers may read records again".to_owned()];
-        let mut warnings = [shortened(missing.collect(), MAX_LINES), commits.unwrap_or_else(stale)].concat();
-        let stops = self.topics.iter().filter_map(|topic| Some((&topic.name, &topic.mirrored()?.stopped)));
-        let stops = stops.flat_map(|(name, stops)| {
-            stops.iter().map(move |(index, stop)| format!("{name}-{index} had stopped: {}", stop.reason))
-        });
-        warnings.extend(shortened(stops.collect(), MAX_LINES));
-        let aborted = self.open_transactions(&report);
-        if !aborted.is_empty() {
-            warnings.extend(aborted);
-            warnings.push("an aborted transaction may be committed at the source, and in other partitions".to_owned());
-        }
-        warnings
-    }
-}
-
-/// Describes what a partition may lack. `source_end` is the source's high watermark, if the source responds.
-fn missing(progress: Option<Progress>, source_end: Option<i64>) -> Option<String> {
-    let Some(progress) = progress else { return Some("it has no leader, so its lag is unknown".to_owned()) };
-    let end = progress.end;
-    match (source_end, progress.lag().zip(progress.source_end_age_ms)) {
-        (Some(source_end), _) if source_end > end => {
-            Some(format!("the offsets {end} to {} may be missing", source_end - 1))
-        }
-        (Some(_), _) => None,
-        (None, Some((lag, age_ms))) => Some(format!(
-            "records from offset {end} on may be missing; the lag was {lag} at the last contact, {} s ago",
-            age_ms / 1000
-        )),
-        (None, None) => Some(format!("records from offset {end} on may be missing")),
+        let stale = "the last commits of groups were not copied, so consumers may read records again";
+        (commits.unwrap_or_else(|| LastCommits { warnings: vec![stale.to_owned()], ..LastCommits::default() }), ends)
     }
 }
 

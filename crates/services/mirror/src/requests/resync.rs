@@ -2,22 +2,21 @@
 
 use client::Catalog;
 use controller::MirrorChange;
-use mirror_api::choose_topics;
+use mirror_api::{Response, Resync, choose_topics};
 use model::TopicId;
 
-use super::{change, probe, require_level_2};
+use super::{change, probe, require_level_2, resync_plan};
 use crate::link::Link;
 use crate::service::MirrorService;
-use crate::source::explain;
+use crate::source::{explain, origin};
 use crate::{readers, report, sync};
 
-/// Returns the names of the topics.
 pub(super) async fn resync(
     service: &MirrorService,
     link: &Link,
-    arguments: &[String],
-    force: bool,
-) -> Result<Vec<String>, String> {
+    &Resync { topics: ref arguments, force, ref accepts, .. }: &Resync,
+    is_dry_run: bool,
+) -> Result<Response, String> {
     require_level_2(service, "a resync")?;
     let (image, mirror) = (service.image(), &link.definition.name);
     let released = image.mirror(mirror).into_iter().flat_map(|it| &it.released).map(String::as_str);
@@ -42,14 +41,24 @@ pub(super) async fn resync(
         }
     }
     check_source(service, link, &catalog).await?;
+    // A consumer may already wait for a topic that does not exist here. It has no position to keep.
+    let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
     if !force {
-        // A consumer may already wait for a topic that does not exist here. It has no position to keep.
-        let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
         readers::require_stopped(service, link, &existing).await?;
+    }
+    if is_dry_run || accepts.is_some() {
+        let mut plans = Vec::new();
+        for name in &names {
+            plans.push(resync_plan::plan(service, link, image.topic(name), &catalog.topics[*name]).await?);
+        }
+        if is_dry_run {
+            return Ok(Response::Planned(plans));
+        }
+        plans.iter().try_for_each(|plan| plan.check(accepts.as_deref().unwrap_or_default()))?;
     }
     change(service, link, MirrorChange::Resync { copies, released, force }).await?;
     copy_again(service, link, &names).await?;
-    Ok(names.into_iter().map(str::to_owned).collect())
+    Ok(Response::Resynced(names.into_iter().map(str::to_owned).collect()))
 }
 
 /// Lets a topic follow the source again, if it has no records beyond `ends`.
@@ -68,7 +77,14 @@ pub(super) async fn finish_rollback(
     if !current.eq(ends.iter().copied().map(Some)) {
         return Err(format!("the rollback of {} was cancelled, or a partition lacks a leader", topic.name));
     }
-    readers::require_stopped(service, link, &[topic.name.as_str()]).await?;
+    let groups = Vec::from_iter(readers::require_stopped(service, link, &[topic.name.as_str()]).await?.stopped);
+    if keeps_records {
+        // The groups continue at the source, so their offsets here must follow again.
+        sync::copy_groups(service, link, &groups, Some(id)).await.failures.pop().map_or(Ok(()), Err)?;
+    } else if let Some(mirrored) = &topic.mirror {
+        // A topic is dropped only if it can come back.
+        origin(&link.source.catalog(Some(&[topic.name.as_str()])).await?, topic.name.as_str(), mirrored)?;
+    }
     change(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }).await?;
     copy_again(service, link, &[topic.name.as_str()]).await
 }
@@ -85,11 +101,12 @@ async fn check_source(service: &MirrorService, link: &Link, catalog: &Catalog) -
     }
 }
 
-/// Creates the new copies of dropped topics at once.
+/// Creates the new copies of dropped topics at once, with the offsets of their groups.
 async fn copy_again(service: &MirrorService, link: &Link, names: &[&str]) -> Result<(), String> {
     let later =
         |problem: String| format!("the old records are dropped, and the mirror keeps trying to copy: {problem}");
     let problems = sync::copy_topics(service, link).await.map_err(later)?.problems;
+    sync::copy_all_commits(service, link).await; // the status shows any failure of the next round
     match problems.into_iter().find(|(topic, _)| names.contains(&topic.as_str())) {
         Some((_, problem)) => Err(later(problem)),
         None => Ok(()),

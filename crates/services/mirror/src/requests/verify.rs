@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use client::OffsetAt;
 use futures::future::{join, try_join_all};
-use mirror_api::{Comparison, MAX_COMPARED};
+use mirror_api::{Comparison, MAX_COMPARED, TopicState};
 use model::PartitionId;
 use node::Node;
 use tokio::time::Instant;
@@ -51,15 +51,29 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
         Ok(source) => source,
         Err(err) => return different(err, 0),
     };
-    // A partition that was added after the promotion has nothing to compare.
-    if source.partition(id.index).is_err() && !mirrored.state.is_copy() {
-        return Ok(Comparison::default());
+    if source.partition(id.index).is_err() {
+        // A partition that was added after the promotion has nothing to compare.
+        let is_added = !mirrored.state.is_copy() && !mirrored.promoted_at.contains_key(&id.index);
+        return if is_added {
+            Ok(Comparison::default())
+        } else {
+            different("the source lacks this partition".to_owned(), 0)
+        };
     }
     let offset = |at| link.source.offset(source, id.index, at);
     let (start, end) = join(offset(OffsetAt::Start), offset(OffsetAt::End)).await;
     let (start, end) = (start?, end?);
     let promoted_at = mirrored.promoted_at.get(&id.index).copied();
     let rollback = mirrored.rollback_producer.map(|producer| CancelledRollback { producer, source_end: end });
+    if !mirrored.state.is_copy() && mirrored.state != TopicState::Reversing {
+        // Without its position, the promotion may have come before any offset.
+        let unseen = promoted_at.unwrap_or(0)..end.min(if rollback.is_some() { start } else { start.max(copy.start) });
+        if !unseen.is_empty() {
+            let (first, last) = (unseen.start, unseen.end - 1);
+            let what = "may be from after the promotion, and one side has deleted them";
+            return different(format!("the source's offsets {first} to {last} {what}"), 0);
+        }
+    }
     // The comparer checks the source's later records by their producer.
     let end = if rollback.is_some() { end.min(promoted_at.unwrap_or(0)) } else { end };
     let lag = (end - copy.end.max(start)).max(0);

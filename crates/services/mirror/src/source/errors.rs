@@ -38,6 +38,9 @@ pub fn explain(error: ClientError) -> String {
             (ErrorCode::UnsupportedSaslMechanism | ErrorCode::IllegalSaslState, Some(reason)) => {
                 format!("authentication at the source failed: {reason}; check the sasl settings in {CONFIG}")
             }
+            (_, Some(reason)) => {
+                format!("the source rejects the login: {reason}; check the permissions of the identity, and {CONFIG}")
+            }
             _ => format!("the source rejects the credentials; check the user, password and mechanism in {CONFIG}"),
         },
         ClientError::Invalid(reason) if reason.starts_with("authenticating") => {

@@ -103,7 +103,9 @@ pub(crate) fn origin<'a>(catalog: &'a Catalog, name: &str, mirrored: &MirroredTo
     if !is_same_topic(mirrored.source_id, topic.id) {
         let resync = format!("tidelog mirror resync {} --topic {name}", mirrored.mirror);
         let fix = match mirrored.state {
-            TopicState::Promoted => format!("if you don't need the records here, `{resync} --force` replaces them"),
+            TopicState::Promoted => {
+                format!("if you don't need the records here, `{resync} --force --accept-loss` replaces them")
+            }
             _ => format!("promote it with --force to keep the old records, or replace them with `{resync}`"),
         };
         return Err(format!("{name} was deleted and created again at the source; {fix}"));

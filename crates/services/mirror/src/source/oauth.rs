@@ -28,6 +28,7 @@ pub(super) struct OAuthTokens {
     /// The client's id and secret, separated by a colon.
     pub(super) credentials: Secret,
     pub(super) scope: Option<String>,
+    pub(super) audience: Option<String>,
     pub(super) ca: Option<String>,
     pub(super) extensions: Vec<(String, String)>,
     /// The token, and the end of its use. It is locked during a request, so that connections share one.
@@ -37,10 +38,11 @@ pub(super) struct OAuthTokens {
 impl OAuthTokens {
     /// Returns a new token, and the time for which it can be reused.
     async fn request(&self) -> Result<(String, Duration), String> {
-        let scope = self.scope.iter().map(|scope| format!("&scope={}", form_encode(scope)));
+        let field = |name, value: &Option<String>| Some(format!("&{name}={}", form_encode(value.as_ref()?)));
+        let fields = [field("scope", &self.scope), field("audience", &self.audience)].into_iter().flatten();
         let store = |ca| TrustStore { place: Pem::Text("sasl.jaas.config", ca), passwords: StorePasswords::default() };
         let download = Download {
-            form: Some(format!("grant_type=client_credentials{}", scope.collect::<String>())),
+            form: Some(format!("grant_type=client_credentials{}", fields.collect::<String>())),
             authorities: self.ca.clone().map(store),
             ..Download::new(&self.url).with_credentials(Some(&self.credentials.0))
         };

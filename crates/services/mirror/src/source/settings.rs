@@ -119,6 +119,7 @@ fn oauth_server(file: &ClientFile, read: ReadFile<'_>) -> Result<TokenService, S
     Ok(TokenService::OAuth {
         url: url.ok_or("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url with an HTTPS or HTTP URL")?.to_owned(),
         scope: file.first_of(&["sasl.oauthbearer.scope", "scope", "oauth.scope"]).map(str::to_owned),
+        audience: file.first_of(&["oauth.audience"]).map(str::to_owned),
         ca: file.token_trust_store().map(|store| store.open(read)).transpose()?.map(text),
         extensions: file.extensions(),
     })
@@ -150,13 +151,14 @@ pub fn source_client(env: &Env, source: &Source) -> Result<Client, String> {
 pub fn login_options(env: &Env, login: SourceLogin, bootstrap: &[HostPort]) -> Result<Options, String> {
     let SourceLogin { mechanism, user, password, is_token, token_service } = login;
     let tokens: Option<Arc<dyn TokenSource>> = match token_service {
-        Some(TokenService::OAuth { url, scope, ca, extensions }) => {
+        Some(TokenService::OAuth { url, scope, audience, ca, extensions }) => {
             let credentials = Secret(format!("{}:{}", user.0, password.0));
             Some(Arc::new(OAuthTokens {
                 env: env.clone(),
                 url,
                 credentials,
                 scope,
+                audience,
                 ca,
                 extensions,
                 cached: Default::default(),

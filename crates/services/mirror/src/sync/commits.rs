@@ -2,6 +2,8 @@
 //!
 //! A copied offset is replaced by any newer one. An offset that a client has committed here is replaced only when the
 //! source's changes, which means that the consumers run there: they have moved back, or the commit was a rehearsal.
+//!
+//! No offset is stored beyond the end of the copy. After a forced promotion, it would skip the new records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,13 +12,15 @@ use std::time::Duration;
 use client::{Committed, GroupListing, TopicPartition};
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
-use model::{BrokerId, ErrorCode, PartitionId};
+use mirror_api::Progress;
+use model::{BrokerId, ErrorCode, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::calls::{Call, ask};
+use crate::copy::is_copied;
 use crate::link::Link;
-use crate::local_commits::LocalCommit;
+use crate::local_commits::{LocalCommit, LocalCommits};
 use crate::report;
 use crate::service::MirrorService;
 use crate::source::{explain, origin};
@@ -42,7 +46,10 @@ pub(crate) type SeenCommits = BTreeMap<String, (Instant, BTreeMap<TopicPartition
 pub(crate) struct CommitsOutcome {
     /// The groups with offsets beyond the end of the copy. They got its end.
     pub(crate) ahead: Vec<String>,
-    /// The groups that have members in this cluster, and were left alone.
+    /// The partitions in which that is so, and whose copies are catching up.
+    #[serde(default)]
+    awaited: BTreeSet<PartitionId>,
+    /// The groups whose members in this cluster use offsets that were therefore left alone.
     pub(crate) active: Vec<String>,
     /// The errors.
     pub(crate) failures: Vec<String>,
@@ -55,12 +62,36 @@ pub async fn refresh_group(service: Arc<MirrorService>, group: &str) {
     let is_wanted = |link: &Arc<Link>| link.selection.has_group(group) && !link.is_source_down();
     let refreshes = service.mirrors.links(node).into_iter().filter(is_wanted).map(async |link| {
         while has_topics(&node.image(), &link)
-            && !copy_groups(service, &link, &[group.to_owned()]).await.ahead.is_empty()
+            && !copy_groups(service, &link, &[group.to_owned()], None).await.ahead.is_empty()
         {
             sleep(REFRESH_INTERVAL).await;
         }
     });
     timeout(REFRESH_TIMEOUT, join_all(refreshes)).await.ok();
+}
+
+/// Copies the offsets of a group whose consumer asks for them. Returns those of `partitions` in which it must wait for the copy,
+/// or it would read records again. It does not wait for a copy that is paused or stopped, or for a source that is down.
+pub async fn awaited_offsets(
+    service: &MirrorService,
+    group: &str,
+    partitions: Vec<PartitionId>,
+) -> BTreeSet<PartitionId> {
+    let (node, image, local) = (service.node(), service.image(), service.commits(group).unwrap_or_default());
+    let mut awaited = BTreeSet::new();
+    for link in service.mirrors.links(node).iter().filter(|it| it.selection.has_group(group) && !it.is_source_down()) {
+        let follows_source = |id: &PartitionId| {
+            let Some(topic) = image.topic_by_id(id.topic) else { return false };
+            topic.mirrored().is_some_and(|it| it.mirror == link.definition.name && it.state.is_copy())
+                && local.get(&(topic.name.to_string(), id.index)).is_none_or(|commit| commit.is_copy)
+        };
+        if partitions.iter().any(follows_source)
+            && let Ok(outcome) = timeout(REFRESH_TIMEOUT, copy_groups(service, link, &[group.to_owned()], None)).await
+        {
+            awaited.extend(outcome.awaited);
+        }
+    }
+    awaited
 }
 
 /// Copies the offsets of all groups once.
@@ -71,7 +102,7 @@ pub(crate) async fn copy_all_commits(service: &MirrorService, link: &Link) -> Co
     match source_groups(link).await {
         Ok(groups) => {
             let names: Vec<String> = groups.into_iter().filter(|it| it.kind != "share").map(|it| it.id).collect();
-            copy_groups(service, link, &names).await
+            copy_groups(service, link, &names, None).await
         }
         Err(err) => CommitsOutcome { failures: vec![err], ..CommitsOutcome::default() },
     }
@@ -110,7 +141,13 @@ fn has_topics(image: &ClusterImage, link: &Link) -> bool {
     image.mirrored_topics(&link.definition.name).any(|(_, mirrored)| mirrored.state.is_copy())
 }
 
-async fn copy_groups(service: &MirrorService, link: &Link, groups: &[String]) -> CommitsOutcome {
+/// Lets the coordinators of groups copy their offsets. In the topic `replaced`, those of clients are replaced too.
+pub(crate) async fn copy_groups(
+    service: &MirrorService,
+    link: &Link,
+    groups: &[String],
+    replaced: Option<TopicId>,
+) -> CommitsOutcome {
     let (mut all, mut by_coordinator) = (CommitsOutcome::default(), BTreeMap::<BrokerId, Vec<String>>::new());
     for group in groups {
         match service.coordinator(group).await {
@@ -120,8 +157,13 @@ async fn copy_groups(service: &MirrorService, link: &Link, groups: &[String]) ->
     }
     for (broker, groups) in by_coordinator {
         for some in groups.chunks(GROUPS_PER_CALL) {
-            match ask(service, link, broker, Call::CopyCommits(some.to_vec())).await {
-                Ok(CommitsOutcome { ahead, active, failures }) => {
+            let call = match replaced {
+                Some(topic) => Call::ReplaceCommits(some.to_vec(), topic),
+                None => Call::CopyCommits(some.to_vec()),
+            };
+            match ask(service, link, broker, call).await {
+                Ok(CommitsOutcome { ahead, awaited, active, failures }) => {
+                    all.awaited.extend(awaited);
                     all.ahead.extend(ahead);
                     all.active.extend(active);
                     all.failures.extend(failures);
@@ -146,6 +188,7 @@ pub(crate) async fn copy_here(
     service: &MirrorService,
     link: &Link,
     groups: &[String],
+    replaced: Option<TopicId>,
 ) -> Result<CommitsOutcome, String> {
     let mut seen = link.seen_commits.lock().await;
     let (commits, failures) = read_commits(link, groups).await;
@@ -159,19 +202,33 @@ pub(crate) async fn copy_here(
                 let copied = source.iter().filter(|(key, _)| image.topic(&key.0).is_some());
                 let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect();
                 now_seen.insert(group.clone(), (Instant::now(), offsets));
-                let own = local.iter().filter(|(_, it)| !it.is_copy).map(|(key, it)| (key, it.committed.offset));
-                link.groups_ahead.lock().check(&image, &group, &source, own);
-                let changes = changes(&image, link, source, local, seen.get(&group).map(|(_, offsets)| offsets));
+                let changes = changes(&image, link, &source, &local, seen.get(&group).map(|(_, it)| it), replaced);
+                let changing: BTreeSet<_> = changes.iter().map(|it| (it.topic.name.as_str(), it.id.index)).collect();
+                let own = local.iter().filter(|(key, it)| !it.is_copy && !changing.contains(&(&key.0, key.1)));
+                link.groups_ahead.lock().check(
+                    &image,
+                    &group,
+                    &source,
+                    own.map(|(key, it)| (key, it.committed.offset)),
+                );
                 changed.extend((!changes.is_empty()).then_some((group, changes)));
             }
             Err(error) => outcome.failures.push(failed(&group, error)),
         }
     }
-    let ends = copy_ends(service, link, changed.iter().flat_map(|(_, changes)| changes)).await?;
+    let all_changes = || changed.iter().flat_map(|(_, changes)| changes);
+    let reports = copy_progress(service, link, all_changes()).await?;
+    let is_beyond = |change: &Change| {
+        reports.get(&change.id).is_some_and(|progress| progress.is_none_or(|it| change.source.offset > it.end))
+    };
+    // An offset beyond the source's end is never reached.
+    let is_catching_up =
+        |id: &PartitionId| reports[id].and_then(|it| it.lag()) != Some(0) && is_copied(service, link, *id);
+    outcome.awaited = all_changes().filter(|it| is_beyond(it)).map(|it| it.id).filter(is_catching_up).collect();
     let commits = changed.iter().map(async |(group, changes)| {
-        let ends = || changes.iter().filter_map(|change| Some((change, *ends.get(&change.id)?)));
-        let is_ahead = ends().any(|(change, end)| end.is_none_or(|end| change.source.offset > end));
-        let offsets: Vec<_> = ends().filter_map(|(change, end)| Some((change.id, change.up_to(end?)?))).collect();
+        let is_ahead = changes.iter().any(is_beyond);
+        let offsets = changes.iter().filter_map(|it| Some((it.id, it.up_to(reports.get(&it.id)?.as_ref()?.end)?)));
+        let offsets: Vec<_> = offsets.collect();
         (group, is_ahead, if offsets.is_empty() { Ok(true) } else { service.commit(group, offsets).await })
     });
     for (group, is_ahead, result) in join_all(commits).await {
@@ -196,39 +253,42 @@ pub(crate) async fn copy_here(
 fn changes(
     image: &ClusterImage,
     link: &Link,
-    source: Commits,
-    mut local: BTreeMap<TopicPartition, LocalCommit>,
+    source: &Commits,
+    local: &LocalCommits,
     seen: Option<&BTreeMap<TopicPartition, i64>>,
+    replaced: Option<TopicId>,
 ) -> Vec<Change> {
-    let change = |(key, source): (TopicPartition, Committed)| {
+    let change = |(key, source): (&TopicPartition, &Committed)| {
         let topic = image.topic(&key.0).filter(|topic| topic.partition(key.1).is_some())?;
-        let mirrored = topic.mirrored().filter(|it| it.mirror == link.definition.name && it.state.is_copy())?;
-        let local = local.remove(&key);
-        let is_wanted = match &local {
+        let is_replaced = replaced == Some(topic.id);
+        let mirrored =
+            topic.mirrored().filter(|it| it.mirror == link.definition.name && (it.state.is_copy() || is_replaced))?;
+        let local = local.get(key).filter(|_| !is_replaced);
+        let is_wanted = match local {
             // The offsets of a source that has diverged mean other records.
             _ if mirrored.stopped.get(&key.1).is_some_and(|stop| !stop.is_loss) => false,
             None => true,
-            Some(LocalCommit { committed, is_copy: true }) => *committed != source,
+            Some(LocalCommit { committed, is_copy: true }) => committed != source,
             // After a restart nothing is known of the previous round, and a local reset must not be undone.
-            Some(_) => seen.is_some_and(|it| it.get(&key) != Some(&source.offset)),
+            Some(_) => seen.is_some_and(|it| it.get(key) != Some(&source.offset)),
         };
         is_wanted.then(|| Change {
             topic: topic.clone(),
             id: PartitionId { topic: topic.id, index: key.1 },
-            source,
-            local,
+            source: source.clone(),
+            local: local.cloned(),
         })
     };
-    source.into_iter().filter_map(change).collect()
+    source.iter().filter_map(change).collect()
 }
 
-/// Returns the log end offset of each changed partition, or `None` if its leader does not respond. Omits the topics that
+/// Returns the progress of each changed partition, or `None` if its leader does not respond. Omits the topics that
 /// the source has recreated.
-async fn copy_ends<'a>(
+async fn copy_progress<'a>(
     service: &MirrorService,
     link: &Link,
     changes: impl Iterator<Item = &'a Change>,
-) -> Result<BTreeMap<PartitionId, Option<i64>>, String> {
+) -> Result<BTreeMap<PartitionId, Option<Progress>>, String> {
     let mut changes: Vec<&Change> = changes.collect();
     if changes.is_empty() {
         return Ok(BTreeMap::new());
@@ -239,7 +299,7 @@ async fn copy_ends<'a>(
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
     let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
     let report = report::gather(service, link, Some(topics.into_iter().collect())).await;
-    Ok(changes.iter().map(|change| (change.id, report.of(change.id).map(|it| it.end))).collect())
+    Ok(changes.iter().map(|change| (change.id, report.of(change.id))).collect())
 }
 
 impl Change {

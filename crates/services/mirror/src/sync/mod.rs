@@ -7,7 +7,7 @@
 //! | `topics`, `settings` | creates topics, adds partitions, raises leader epochs, and copies settings |
 //! | `reversal` | turns originals into copies, after a switch between two Tidelog clusters |
 //! | `commits` | copies the committed offsets of groups |
-//! | `groups_ahead` | the groups that have committed further here than at the source |
+//! | `groups_ahead` | the groups that have committed other offsets here than at the source |
 //! | `acls` | copies ACLs |
 
 mod acls;
@@ -29,8 +29,8 @@ use crate::service::MirrorService;
 use crate::shortened;
 
 pub(crate) use acls::{check_principals, source_acls};
-pub use commits::refresh_group;
-pub(crate) use commits::{SeenCommits, copy_all_commits, copy_here, read_commits, source_groups};
+pub(crate) use commits::{SeenCommits, copy_all_commits, copy_groups, copy_here, read_commits, source_groups};
+pub use commits::{awaited_offsets, refresh_group};
 pub(crate) use groups_ahead::GroupsAhead;
 pub use settings::COPIED_SETTINGS;
 pub(crate) use settings::{Defaults, TIMESTAMP_DIFFERENCE};

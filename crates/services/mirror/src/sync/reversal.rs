@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use controller::MirrorChange;
-use mirror_api::{Stop, TopicState, TopicStatus};
+use mirror_api::{Progress, Stop, TopicState, TopicStatus};
 use model::TopicId;
 
 use crate::link::Link;
@@ -34,13 +34,18 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
             continue;
         }
         ready.push(topic.id);
-        for (id, copy) in topic.ids().zip(copy.iter().flat_map(|copy| &copy.partitions)) {
-            let missing = copy.promoted_at.zip(report.of(id)).map(|(from, progress)| from..progress.end);
-            if let Some(missing) = missing.filter(|missing| !missing.is_empty()) {
-                let (first, last) = (missing.start, missing.end - 1);
-                let reason = format!("the source was promoted without this cluster's offsets {first} to {last}");
-                stops.push((id, Stop { reason, is_loss: false }));
-            }
+        let Some(copy) = copy else { continue };
+        for (position, id) in topic.ids().enumerate() {
+            let Some(Progress { start, end, .. }) = report.of(id) else { continue };
+            let reason = match copy.partitions.get(position).map(|it| it.promoted_at) {
+                Some(Some(from)) if from < end => {
+                    format!("the source was promoted without this cluster's offsets {from} to {}", end - 1)
+                }
+                Some(None) if start < end => "it is unknown which records the source had at its promotion".to_owned(),
+                None if start < end => "the source was promoted without this partition".to_owned(),
+                _ => continue,
+            };
+            stops.push((id, Stop { reason, is_loss: false }));
         }
     }
     let stops = (!stops.is_empty()).then_some(MirrorChange::Stop(stops));

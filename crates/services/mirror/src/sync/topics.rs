@@ -45,6 +45,9 @@ pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<
             Some((_, None)) => problems.push((source.name.clone(), conflict(&source.name))),
             Some((local, Some(mirrored))) => {
                 let follows = mirrored.state.is_copy() && origin(&catalog, &source.name, mirrored).is_ok();
+                if follows && local.partitions.len() > source.partitions.len() {
+                    problems.push((source.name.clone(), lacks_partitions(name, local, source)));
+                }
                 known.extend(follows.then_some((&**local, source, &settings[..])));
             }
         }
@@ -58,6 +61,15 @@ pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<
     };
     changed.await.map_err(|err| format!("topics can't be changed: {err}"))?;
     Ok(Survey { catalog, topics, problems, queues })
+}
+
+fn lacks_partitions(mirror: &str, local: &TopicImage, Topic { name, partitions, .. }: &Topic) -> String {
+    format!(
+        "{name} has {} partitions here, and only {} at the source; save the records of the others, and replace the topic with \
+         `tidelog mirror resync {mirror} --topic {name}`",
+        local.partitions.len(),
+        partitions.len()
+    )
 }
 
 /// Describes a source topic whose name is taken.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Client, ClientError, OffsetAt, TopicPartition};
-use mirror_api::{MirrorOptions, Request, Response, Source};
+use mirror_api::{MirrorOptions, Promote, Request, Response, Source};
 use record::{BatchBuilder, BatchView, Marker};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -89,7 +89,8 @@ impl MirrorWorkload {
                 self.context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {reason}"));
             }
             self.target.mirror(&resume()).await?;
-            let request = Request::Promote { name: NAME.into(), topics: Vec::new(), quiet_ms: 500, force: false };
+            let request =
+                Request::Promote(Promote { name: NAME.into(), topics: Vec::new(), quiet_ms: 500, force: false });
             match self.target.mirror(&request).await? {
                 Response::Promoted(promotion) => Ok(promotion.topics),
                 other => Err(ClientError::Invalid(format!("{other:?}"))),
@@ -165,7 +166,9 @@ async fn operate(context: Context, target: Client, mut forced: Option<String>, f
             context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {reason}"));
         }
         let request = match forced.clone().filter(|_| Instant::now() >= force_at) {
-            Some(topic) => Request::Promote { name: NAME.into(), topics: vec![topic], quiet_ms: 0, force: true },
+            Some(topic) => {
+                Request::Promote(Promote { name: NAME.into(), topics: vec![topic], quiet_ms: 0, force: true })
+            }
             None if rng.one_in(5) => Request::Pause { name: NAME.into(), topics: Vec::new() },
             None => resume(),
         };

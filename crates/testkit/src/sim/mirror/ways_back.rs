@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use admin::{Accepts, Rollback, RollbackError};
+use admin::{Rollback, RollbackError};
 use client::{Client, ClientError, NewTopic};
-use mirror_api::{MirrorOptions, Request, Response, Source};
+use mirror_api::{Flag, MirrorOptions, Promote, Request, Response, Resync, Source};
 use model::Clock;
 use record::{BatchBuilder, Compression};
 use tokio::time::timeout;
@@ -34,7 +34,8 @@ impl MirrorWorkload {
         let addresses = Source { bootstrap: source.fleet.addresses().join(","), ..Source::default() };
         self.ask(Request::Create { name: NAME.into(), source: addresses, options, reverse: false, dry_run: false })
             .await?;
-        self.ask(Request::Promote { name: NAME.into(), topics: Vec::new(), quiet_ms: 0, force: false }).await?;
+        self.ask(Request::Promote(Promote { name: NAME.into(), topics: Vec::new(), quiet_ms: 0, force: false }))
+            .await?;
         self.roll_back(source).await?;
         self.truncate_source(source).await
     }
@@ -47,8 +48,7 @@ impl MirrorWorkload {
         self.insist("commit", async || self.target.commit(NAME, &commits).await).await?;
         let expected = self.insist("read the promoted topic", async || values(&self.target).await).await?;
 
-        let rollback =
-            Rollback { local: &self.target, source: &self.source, mirror: NAME, accepts: Accepts::default() };
+        let rollback = Rollback { local: &self.target, source: &self.source, mirror: NAME, accepts: &[] };
         for _ in 0..rng.index(6) {
             if timeout(rng.millis(0..150), rollback.run(NAME)).await.is_err() {
                 world.count("interrupted rollbacks");
@@ -97,7 +97,13 @@ impl MirrorWorkload {
             source.world.report(Rule::MirrorDiffers, "the copy has records of two histories");
         }
         source.world.count("truncated sources");
-        self.ask(Request::Resync { name: NAME.into(), topics: vec![NAME.into()], force: false }).await?;
+        self.ask(Request::Resync(Resync {
+            name: NAME.into(),
+            topics: vec![NAME.into()],
+            force: false,
+            accepts: Some(vec![Flag::AcceptLoss]),
+        }))
+        .await?;
         self.expect_copy().await
     }
 

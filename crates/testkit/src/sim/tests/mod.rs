@@ -16,6 +16,7 @@ mod groups;
 mod intercepted;
 mod links;
 mod min_in_sync;
+mod mirror_model;
 mod no_controller;
 mod operator;
 mod permissions;

@@ -1,0 +1,245 @@
+//! Makes the [plan](TopicPlan) for a topic from the facts of both sides. It reads and changes nothing itself.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::Progress;
+use crate::plan::{Flag, Step, TopicPlan, describe};
+
+/// The facts about one partition. `None` is always a fact that is not known.
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Facts {
+    /// For a promotion: the leader's report, the source's high watermark, and the offsets of groups at the source.
+    Promotion { progress: Option<Progress>, source_end: Option<i64>, groups: BTreeMap<String, i64> },
+    /// For a rollback.
+    Rollback(Logs, Replay),
+    /// For a resync. `common_end` is the offset up to which this cluster has only the source's records.
+    Resync { logs: Logs, common_end: Option<i64> },
+}
+
+/// A partition on both sides.
+#[derive(Clone, Debug)]
+pub struct Logs {
+    /// The offsets in this cluster.
+    pub local: Range<i64>,
+    /// The offsets at the source.
+    pub source: Range<i64>,
+    /// The groups that have an offset in this cluster.
+    pub groups: BTreeMap<String, Positions>,
+}
+
+/// The committed offsets of a group in one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct Positions {
+    /// The offset in this cluster.
+    pub here: i64,
+    /// True if the mirror has copied it, and false if a client has committed it.
+    pub is_copy: bool,
+    /// The offset at the source, if the group has one.
+    pub at_source: Option<i64>,
+    /// True if the mirror copies the group's offsets.
+    pub is_mirrored: bool,
+}
+
+/// The records that a partition has got since its promotion, and their places at the source.
+#[derive(Clone, Debug, Default)]
+pub struct Replay {
+    /// The offset up to which both sides have the same records.
+    pub common_end: i64,
+    /// The number of records that the source lacks, and the offset of the first.
+    pub records: i64,
+    /// See [`records`](Self::records).
+    pub first_unwritten: i64,
+    /// The number of records that interrupted runs have written.
+    pub earlier_records: i64,
+    /// The source's offset for the first new record.
+    pub first_at_source: i64,
+    /// For each offset of a group here, the source's offset after the last record that the group has read.
+    pub translated: BTreeMap<i64, i64>,
+    /// The source's offsets with records that can't be read here, in order. A range that begins before `common_end` is a
+    /// transaction that the promotion has aborted.
+    pub foreign: Vec<Range<i64>>,
+    /// The reason why the source may have some of the `records` already, if there is one.
+    pub doubt: Option<&'static str>,
+    /// True if the source has stored a batch of an earlier run twice.
+    pub has_duplicates: bool,
+}
+
+/// Returns the plan for a topic. `partitions` are in the order of their indexes.
+pub fn plan(topic: &str, partitions: &[Facts]) -> TopicPlan {
+    let mut plan = TopicPlan { topic: topic.to_owned(), ..TopicPlan::default() };
+    for (index, facts) in (0..).zip(partitions) {
+        let mut planner = Planner { plan: &mut plan, index, name: format!("{topic}-{index}") };
+        match facts {
+            Facts::Promotion { progress, source_end, groups } => planner.promotion(*progress, *source_end, groups),
+            Facts::Rollback(logs, replay) => planner.rollback(logs, replay),
+            Facts::Resync { logs, common_end } => planner.resync(logs, *common_end),
+        }
+    }
+    plan
+}
+
+/// Adds one partition to a plan.
+struct Planner<'a> {
+    plan: &'a mut TopicPlan,
+    index: i32,
+    name: String,
+}
+
+impl Planner<'_> {
+    fn step(&mut self, step: Step) {
+        self.plan.steps.push((self.index, step));
+    }
+
+    fn note(&mut self, note: &str) {
+        self.plan.notes.push(format!("{}: {note}", self.name));
+    }
+
+    /// A promotion has no risks: the source keeps all that it has.
+    fn promotion(&mut self, progress: Option<Progress>, source_end: Option<i64>, groups: &BTreeMap<String, i64>) {
+        let Some(progress @ Progress { end, .. }) = progress else {
+            return self.note("it has no leader, so its lag is unknown, and it can't be rolled back");
+        };
+        match (source_end, progress.lag().zip(progress.source_end_age_ms)) {
+            (Some(source_end), _) if source_end > end => self.step(Step::LeaveBehind(end..source_end)),
+            (Some(_), _) => {}
+            (None, Some((lag, age_ms))) => self.note(&format!(
+                "records from offset {end} on may be missing; the lag was {lag} at the last contact, {} s ago",
+                age_ms / 1000
+            )),
+            (None, None) => self.note(&format!("records from offset {end} on may be missing")),
+        }
+        for (group, from) in groups.iter().filter(|(_, offset)| **offset > end) {
+            self.step(Step::MoveHere { group: group.clone(), from: *from, to: Some(end) });
+        }
+        match progress.open_transactions {
+            0 => {}
+            1 => self.note("abort 1 open transaction, which the source or other partitions may commit"),
+            count => {
+                self.note(&format!("abort {count} open transactions, which the source or other partitions may commit"))
+            }
+        }
+    }
+
+    fn rollback(&mut self, Logs { local, source, groups }: &Logs, replay: &Replay) {
+        let (name, common_end) = (self.name.clone(), replay.common_end);
+        if let Some(Range { start, .. }) = replay.foreign.iter().find(|it| it.start >= common_end) {
+            let problem = format!("{name} has records at the source that this cluster lacks, from offset {start} on");
+            self.plan.add_risk(Flag::Force, problem, "keep the topic here");
+        }
+        if replay.records > 0 {
+            self.step(Step::Write { offsets: replay.first_unwritten..local.end, records: replay.records });
+            if let Some(doubt) = replay.doubt {
+                let problem = format!("{name} {doubt}, so some of its new records may be written twice");
+                self.plan.add_risk(Flag::AcceptDuplicates, problem, "keep the topic here");
+            }
+        }
+        if replay.has_duplicates {
+            self.note("the source has a batch twice, since it had forgotten the producer");
+        }
+        let mut deleted = local.start..source.start.min(common_end);
+        self.discard(deleted.clone());
+        if replay.records + replay.earlier_records > 0 && replay.first_at_source < source.start {
+            let offsets = describe(&(replay.first_at_source..source.start));
+            let problem = format!("the source has deleted {offsets} of {name}, with records that the rollback wrote");
+            self.plan.add_risk(Flag::AcceptLoss, problem, "save them here first");
+            deleted = deleted.start.min(common_end)..source.start;
+        }
+        let returning = source.start..local.start.min(common_end);
+        if !returning.is_empty() {
+            self.note(&format!("the source still has {}, so deleted records come back", describe(&returning)));
+        }
+        let mut behind = Vec::new();
+        for (group, positions) in groups {
+            let position = self.position_at_source(group, positions, replay);
+            behind.extend((position < deleted.end && !deleted.is_empty()).then_some(group.as_str()));
+            // A consumer whose offset is below the start could be reset to the end.
+            let to = position.max(source.start);
+            if positions.at_source.is_none_or(|from| from < to && !positions.is_copy) {
+                self.step(Step::MoveAtSource { group: group.clone(), from: positions.at_source, to });
+            }
+            if !positions.is_mirrored {
+                self.note(&format!("the mirror does not copy the group {group}, so it must continue at the source"));
+            }
+        }
+        self.check_unread(&behind, deleted.end);
+    }
+
+    /// Returns the source's offset of the first record that a group has read on neither side. It is never below the group's
+    /// offset there: the group may have stayed at the source, or have moved back already.
+    fn position_at_source(&mut self, group: &str, positions: &Positions, replay: &Replay) -> i64 {
+        let (name, Positions { here, is_copy, at_source, .. }) = (self.name.clone(), *positions);
+        let translated = replay.translated[&here];
+        if let Some(theirs) = at_source.filter(|theirs| is_copy || *theirs >= translated) {
+            if theirs != translated {
+                self.note(&format!("the group {group} stays at offset {theirs} at the source; here it has {here}"));
+            }
+            return theirs;
+        }
+        let read = at_source.unwrap_or(0);
+        let Some(unread) = replay.foreign.iter().find(|it| it.end > read && it.start < translated) else {
+            return translated;
+        };
+        let unread = unread.start.max(read)..unread.end;
+        let problem = format!(
+            "the group {group} has not read {} of {name} at the source, so it continues there, and reads later records again",
+            describe(&unread)
+        );
+        let fix = format!("if it may skip them, first set it to offset {} at the source", unread.end);
+        self.plan.add_risk(Flag::AcceptDuplicates, problem, &fix);
+        unread.start
+    }
+
+    fn resync(&mut self, Logs { local, source, groups }: &Logs, common_end: Option<i64>) {
+        let name = self.name.clone();
+        let own = common_end.map_or(local.start, |end| end.max(local.start))..local.end;
+        let deleted = local.start..source.start.min(own.start).min(local.end);
+        self.discard(deleted.clone());
+        self.discard(own.clone());
+        if !own.is_empty() {
+            let problem = format!("{name} has records in {} that the source may lack", describe(&own));
+            self.plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
+        }
+        let mut behind = Vec::new();
+        for (group, &Positions { here, is_copy, at_source, is_mirrored }) in groups {
+            let to = at_source.filter(|_| is_mirrored);
+            behind.extend((here.max(to.unwrap_or(0)) < deleted.end && !deleted.is_empty()).then_some(group.as_str()));
+            if to != Some(here) {
+                self.step(Step::MoveHere { group: group.clone(), from: here, to });
+            }
+            let fix = "first commit its offset at the source";
+            match to {
+                None => {
+                    let problem = format!("the group {group} loses its offset in {name}, and may skip records");
+                    let fix = if is_mirrored { fix } else { "first add it to the mirror's --groups" };
+                    self.plan.add_risk(Flag::AcceptLoss, problem, fix);
+                }
+                Some(to) if !is_copy && to < here.min(common_end.unwrap_or(here)) => {
+                    let problem = format!("the group {group} is set back in {name}, and reads records again");
+                    self.plan.add_risk(Flag::AcceptDuplicates, problem, fix);
+                }
+                Some(_) => {}
+            }
+        }
+        self.check_unread(&behind, deleted.end);
+    }
+
+    fn discard(&mut self, offsets: Range<i64>) {
+        if !offsets.is_empty() {
+            self.step(Step::Discard(offsets));
+        }
+    }
+
+    /// Records that the source has deleted are no loss by themselves, since its retention applies again.
+    fn check_unread(&mut self, groups: &[&str], end: i64) {
+        let (readers, fix) = match groups {
+            [] => return,
+            [one] => (format!("the group {one} has"), "let it read them here first"),
+            several => (format!("the groups {} have", several.join(", ")), "let them read the records here first"),
+        };
+        let name = &self.name;
+        let problem = format!("{readers} not read {name} up to offset {end}, and the source has deleted those records");
+        self.plan.add_risk(Flag::AcceptLoss, problem, fix);
+    }
+}

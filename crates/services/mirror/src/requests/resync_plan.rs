@@ -1,0 +1,90 @@
+//! Gathers the facts of both sides for the plan of a resync.
+
+use std::sync::Arc;
+
+use client::Topic;
+use controller::TopicImage;
+use futures::{StreamExt, stream};
+use mirror_api::{Comparison, Facts, Flag, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState};
+use model::PartitionId;
+
+use crate::calls::{Call, ask};
+use crate::link::Link;
+use crate::service::MirrorService;
+use crate::{readers, report, sync};
+
+/// Returns the plan for a topic of the source, which may not exist here. Fails if a partition or a group does not respond.
+pub(super) async fn plan(
+    service: &MirrorService,
+    link: &Link,
+    topic: Option<&Arc<TopicImage>>,
+    source: &Topic,
+) -> Result<TopicPlan, String> {
+    let name = source.name.as_str();
+    let Some(topic) = topic else { return Ok(mirror_api::plan(name, &[])) };
+    let mut readers = readers::groups_of(service, link, &[name]).await?;
+    let active = std::mem::take(&mut readers.active);
+    let commits = readers.commits()?;
+    let mut groups: Vec<String> = commits.iter().map(|commit| commit.group.clone()).collect();
+    groups.sort();
+    groups.dedup();
+    groups.retain(|group| link.selection.has_group(group));
+    let (theirs, mut failures) = sync::read_commits(link, &groups).await;
+    failures.pop().map_or(Ok(()), Err)?;
+    let ranges = link.source.ranges(std::slice::from_ref(source)).await;
+    let report = report::gather(service, link, Some(vec![topic.id])).await;
+
+    let mut partitions = Vec::new();
+    for id in topic.ids() {
+        let key = (name.to_owned(), id.index);
+        let no_leader = |side| format!("{name}-{} has no leader {side}; try again", id.index);
+        let progress = report.of(id).ok_or_else(|| no_leader("here"))?;
+        let theirs_range = ranges.get(&key).cloned().or(source.partition(id.index).is_err().then_some(0..0));
+        let groups = commits.iter().filter(|commit| commit.partition == id.index).map(|commit| {
+            let at_source = theirs.get(&commit.group).and_then(|all| Some(all.get(&key)?.offset));
+            let is_mirrored = link.selection.has_group(&commit.group);
+            (commit.group.clone(), Positions { here: commit.offset, is_copy: commit.is_copy, at_source, is_mirrored })
+        });
+        let source = theirs_range.ok_or_else(|| no_leader("at the source"))?;
+        let logs = Logs { local: progress.start..progress.end, source, groups: groups.collect() };
+        partitions.push(async move {
+            let common_end = common_end(service, link, topic, id, progress).await;
+            Facts::Resync { common_end: common_end.filter(|end| *end <= logs.source.end), logs }
+        });
+    }
+    let mut plan = mirror_api::plan(name, &stream::iter(partitions).buffered(MAX_COMPARED).collect::<Vec<_>>().await);
+    if topic.mirrored().is_none_or(|it| !it.state.is_copy()) {
+        let problem = format!("{name} is not a copy, and loses all records that the source lacks");
+        plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
+    }
+    for problem in active {
+        let (problem, fix) = problem.split_once("; ").unwrap_or((&problem, "stop it"));
+        plan.add_risk(Flag::AcceptLoss, format!("{problem}, and would skip records of the new copy"), fix);
+    }
+    for problem in readers::queues_of(service, name) {
+        plan.add_risk(Flag::AcceptDuplicates, problem, readers::QUEUE_FIX);
+    }
+    Ok(plan)
+}
+
+/// Returns the offset up to which a partition has only the source's records, if that is known.
+async fn common_end(
+    service: &MirrorService,
+    link: &Link,
+    topic: &TopicImage,
+    id: PartitionId,
+    Progress { start, end, .. }: Progress,
+) -> Option<i64> {
+    let mirrored =
+        topic.mirror.as_ref().filter(|it| it.state != TopicState::Reversing && !it.stopped.contains_key(&id.index))?;
+    if !mirrored.state.is_copy() {
+        return mirrored.promoted_at.get(&id.index).copied();
+    }
+    if start < end {
+        // A copy that is paused has not noticed if the source was restored.
+        let last: Comparison =
+            ask(service, link, service.leader_at(id).ok()?, Call::Compare(id, end - 1)).await.ok()?;
+        return (last.difference.is_none() && last.next.is_none()).then_some(end);
+    }
+    Some(end)
+}
