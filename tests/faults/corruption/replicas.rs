@@ -230,7 +230,7 @@ fn an_empty_directory_is_advised_only_once_all_replicas_are_known_to_be_compacte
     }
     setup.cluster.broker(2).stop().unwrap();
     evict(&setup.corrupt(1, "kept", 1));
-    setup.status_with(&["kept-0 are corrupt", "start any offline brokers", "broker 3: the intact batches do not fit"]);
+    setup.status_with(&["kept-0 are corrupt", "start any offline brokers"]);
     setup.cluster.broker(2).restart().unwrap();
     setup.status_with(&["the other replicas have them", "start this one with an empty data directory"]);
 }

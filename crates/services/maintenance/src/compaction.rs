@@ -126,7 +126,8 @@ fn pick(service: &Arc<Maintenance>) -> Option<Candidate> {
     let mut neediest: Option<Candidate> = None;
     for topic in image.topics() {
         let settings = service.topics.settings(topic);
-        // A rollback counts the records since the promotion, and must write their tombstones to the source.
+        // A rollback counts the records since the promotion, must write their tombstones to the source, and needs
+        // the markers of the transactions that the promotion has aborted.
         let state = topic.mirror.as_ref().map(|mirrored| mirrored.state);
         if !settings.config.cleanup_policy.compact || state == Some(TopicState::RollingBack) {
             continue;

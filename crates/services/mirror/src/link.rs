@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::Catalog;
-use mirror_api::{Definition, Selection, Source};
+use mirror_api::{Definition, Selection, Source, TopicState};
 use model::{Mutex, PartitionId};
 use node::Node;
 use tokio::sync::Notify;
@@ -137,6 +137,14 @@ impl Link {
     /// Returns true if the whole mirror is paused, or was deleted.
     pub(crate) fn is_paused(&self, node: &Node) -> bool {
         node.image().mirror(&self.definition.name).is_none_or(|mirror| mirror.definition.is_paused)
+    }
+
+    /// Returns true if a partition is copied now. It is not while it is stopped, or while its topic or its mirror is paused.
+    pub(crate) fn is_copied(&self, node: &Node, id: PartitionId) -> bool {
+        let image = node.image();
+        let topic = image.topic_by_id(id.topic).and_then(|topic| topic.mirrored());
+        topic.is_some_and(|it| it.state == TopicState::Copying && !it.stopped.contains_key(&id.index))
+            && !self.is_paused(node)
     }
 
     /// Returns true if all topics are promoted, or if the mirror was deleted.

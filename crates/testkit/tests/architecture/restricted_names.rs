@@ -129,6 +129,8 @@ fn apply_uses_no_clock_and_no_randomness() {
             "crates/cluster/raft/src/members.rs",
             // The handle waits for the response to a command. Apply is in another module.
             "crates/cluster/controller/src/controller/",
+            // Requests wait here for a checkpoint, before they become entries.
+            "crates/cluster/shard/src/journal_limit.rs",
         ],
         reason: "time comes in as an argument, or with the entry:",
     };

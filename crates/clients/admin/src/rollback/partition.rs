@@ -102,10 +102,17 @@ impl<'a> PartitionRollback<'a> {
         Ok(written)
     }
 
-    /// Returns the first offset of each transaction that was open at the promotion, by its producer.
+    /// Returns the first offset of each transaction that was open at the promotion, by its producer. If compaction has left only
+    /// the marker, the transaction may have begun anywhere.
     async fn aborted_by_promotion(&self, common_end: i64) -> Result<BTreeMap<i64, i64>, RollbackError> {
-        let fetched = self.fetch_local(&mut (common_end.max(self.local.start)..self.local.end)).await?;
-        Ok(fetched.iter().flat_map(Fetched::aborted).filter(|(_, first)| *first < common_end).collect())
+        let Some(fetched) = self.fetch_local(&mut (common_end.max(self.local.start)..self.local.end)).await? else {
+            return Ok(BTreeMap::new());
+        };
+        let markers = fetched.batches().zip(common_end..);
+        let markers =
+            markers.take_while(|(it, offset)| it.base_offset() == *offset && Marker::commits_of(it) == Some(false));
+        let known = fetched.aborted().filter(|(_, first)| *first < common_end);
+        Ok(markers.map(|(marker, _)| (marker.producer_id(), 0)).chain(known).collect())
     }
 
     /// Skips the records that are written already, and checks or writes the others. Counts them in `replay`, and translates

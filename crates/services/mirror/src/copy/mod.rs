@@ -22,7 +22,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Catalog, OffsetAt};
-use mirror_api::TopicState;
 use model::{BrokerId, PartitionId};
 use node::Node;
 use tokio::sync::watch;
@@ -101,7 +100,7 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
             let Some((partition, term)) = partition.zip(here.leading_term(node.id())) else { continue };
             let cursor = old.remove(&id).filter(|it| it.term == term && Arc::ptr_eq(&it.partition, &partition));
             let cursor = cursor.unwrap_or_else(|| Arc::new(Cursor::new(partition, here.shard.clone(), term)));
-            let is_active = is_copied(node, link, id);
+            let is_active = link.is_copied(node, id);
             cursor.set_active(is_active);
             let located = source.and_then(|topic| Some((topic.id, topic.partition(index).ok()?)));
             match located.and_then(|(topic_id, it)| Some((topic_id, it.leader?, it.leader_epoch))) {
@@ -120,14 +119,6 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
         }
     }
     jobs
-}
-
-/// Returns true if a partition is copied now. It is not while it is stopped, or while its topic or its mirror is paused.
-pub(crate) fn is_copied(node: &Node, link: &Link, id: PartitionId) -> bool {
-    let image = node.image();
-    let topic = image.topic_by_id(id.topic).and_then(|topic| topic.mirrored());
-    topic.is_some_and(|it| it.state == TopicState::Copying && !it.stopped.contains_key(&id.index))
-        && !link.is_paused(node)
 }
 
 /// Refreshes the source's metadata, and the lag of the partitions for which no fetch has reported it.

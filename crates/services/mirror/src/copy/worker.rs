@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::checks::{Accepted, Halt};
 use super::meter::Window;
-use super::{Cursor, checks, is_copied};
+use super::{Cursor, checks};
 use crate::link::{Activity, Link};
 use crate::service::MirrorService;
 use crate::source::{explain, missing_permission, partitions_of};
@@ -250,7 +250,7 @@ impl Worker {
             };
             let cursor = slot.job.cursor.clone();
             // The worker's jobs follow the cluster image with a delay, but a pause counts as soon as it is confirmed.
-            if !is_copied(service.node(), &link, cursor.partition.id) {
+            if !link.is_copied(service.node(), cursor.partition.id) {
                 self.back_off(&part.key);
                 continue;
             }

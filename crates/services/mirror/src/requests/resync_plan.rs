@@ -77,11 +77,9 @@ async fn common_end(
 ) -> Option<i64> {
     let mirrored =
         topic.mirror.as_ref().filter(|it| it.state != TopicState::Reversing && !it.stopped.contains_key(&id.index))?;
-    if !mirrored.state.is_copy() {
-        return mirrored.promoted_at.get(&id.index).copied();
-    }
+    let end = if mirrored.state.is_copy() { end } else { *mirrored.promoted_at.get(&id.index)? };
     if start < end {
-        // A copy that is paused has not noticed if the source was restored.
+        // A topic that is paused or promoted has not noticed if the source was restored.
         let last: Comparison =
             ask(service, link, service.leader_at(id).ok()?, Call::Compare(id, end - 1)).await.ok()?;
         return (last.difference.is_none() && last.next.is_none()).then_some(end);

@@ -18,7 +18,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::calls::{Call, ask};
-use crate::copy::is_copied;
 use crate::link::Link;
 use crate::local_commits::{LocalCommit, LocalCommits};
 use crate::report;
@@ -223,7 +222,7 @@ pub(crate) async fn copy_here(
     };
     // An offset beyond the source's end is never reached.
     let is_catching_up =
-        |id: &PartitionId| reports[id].and_then(|it| it.lag()) != Some(0) && is_copied(service, link, *id);
+        |id: &PartitionId| reports[id].and_then(|it| it.lag()) != Some(0) && link.is_copied(service, *id);
     outcome.awaited = all_changes().filter(|it| is_beyond(it)).map(|it| it.id).filter(is_catching_up).collect();
     let commits = changed.iter().map(async |(group, changes)| {
         let is_ahead = changes.iter().any(is_beyond);

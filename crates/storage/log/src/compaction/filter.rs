@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use record::{BatchView, KeyedRecord, MAX_DECOMPRESSED_BATCH_BYTES, RecompressError, Retained, Retention, retain};
+use record::{
+    BatchView, KeyedRecord, MAX_DECOMPRESSED_BATCH_BYTES, Marker, RecompressError, Retained, Retention, retain,
+};
 
 use super::aborted::AbortedTransactions;
 use super::key_map::KeyMap;
@@ -17,8 +19,9 @@ pub(super) struct Filter {
     aborted: AbortedTransactions,
     /// The end offset of the segments that may be compacted.
     end: i64,
-    /// Tombstones whose delete horizon is not after this time are removed.
-    expired_ms: i64,
+    /// The time at which the pass began.
+    now_ms: i64,
+    keeps_tombstones: bool,
     /// The delete horizon for tombstones that get one in this pass.
     delete_horizon_ms: i64,
     /// The id of each idempotent producer with the base offset of its last batch, ordered by id.
@@ -38,7 +41,8 @@ impl Filter {
             mapped_to,
             aborted,
             end,
-            expired_ms: if order.rules.keeps_tombstones { i64::MIN } else { order.now_ms },
+            now_ms: order.now_ms,
+            keeps_tombstones: order.rules.keeps_tombstones,
             delete_horizon_ms: order.now_ms.saturating_add(order.rules.delete_retention_ms),
             last_batches: order.last_batches.clone(),
         }
@@ -60,11 +64,12 @@ impl Filter {
         // the records, and a later pass removes the marker: the shard forgets the transaction after this pass, so the
         // later pass does not find it in `aborted`. No reader needs the marker of a committed transaction.
         if batch.attributes().is_control() {
-            let stays = is_last || is_aborted;
+            let stays = is_last || is_aborted || (self.keeps_tombstones && Marker::commits_of(batch) == Some(false));
             return Ok((if stays { Retained::Whole } else { Retained::Nothing }, false));
         }
         let attributes = batch.attributes();
-        let drops_tombstones = attributes.has_delete_horizon() && batch.base_timestamp() <= self.expired_ms;
+        let drops_tombstones =
+            !self.keeps_tombstones && attributes.has_delete_horizon() && batch.base_timestamp() <= self.now_ms;
         // If the map does not cover the whole batch, older records with the key of one of its tombstones may still
         // exist. So the batch gets no delete horizon yet.
         let is_mapped_whole = batch.last_offset() < self.mapped_to;

@@ -15,7 +15,7 @@ pub struct CompactionRules {
     pub min_dirty_ratio: f64,
     /// `delete.retention.ms`: time for which a tombstone stays after the first pass that reads it.
     pub delete_retention_ms: i64,
-    /// True if tombstones stay for now, even after that time.
+    /// True if tombstones stay for now, even after that time. So do abort markers.
     pub keeps_tombstones: bool,
 }
 

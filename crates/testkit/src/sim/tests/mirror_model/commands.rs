@@ -131,10 +131,12 @@ impl Operator {
             self.model.give_up_deleted();
         }
         self.look().await;
-        self.model.check_kept(&before, &self.view, plan.as_ref(), flags);
         // An open transaction hides the records behind it.
-        if !(command == Command::Resync && flags.contains(&Flag::AcceptLoss)) && self.transaction.is_none() {
-            self.model.check_stored(&acknowledged, &self.view);
+        if self.transaction.is_none() {
+            self.model.check_kept(&before, &self.view, plan.as_ref(), flags);
+            if !(command == Command::Resync && flags.contains(&Flag::AcceptLoss)) {
+                self.model.check_stored(&acknowledged, &self.view);
+            }
         }
         if command != Command::Promote && fault.is_none() {
             assert!(result.is_ok(), "only the dry run has passed: {result:?}");
