@@ -92,15 +92,19 @@ impl Connection {
 
     /// Sends a message of the SASL mechanism, and returns the broker's response.
     async fn authenticate(&self, login: &Login, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
-        let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into())).await?;
+        let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
+        let answer = self.call(&request).await?;
         let what = || format!("authenticating as '{}'", login.user);
         let reason = answer.error_message.as_ref();
         if answer.error_code != 0 && reason.is_some_and(|reason| reason.contains(CONNECTION_RATE_LIMIT)) {
             let reason = "the broker limits the rate of new connections".to_owned();
             return Err(ClientError::Lost { address: self.address().clone(), reason });
         }
-        // A password is wrong or right, but a token may be rejected for many reasons.
-        ClientError::check(answer.error_code, what, reason.filter(|_| login.mechanism == "OAUTHBEARER"))?;
+        // A password is wrong or right, but a token may be rejected for many reasons. A broker's plugin could quote it.
+        let sent = String::from_utf8_lossy(&request.auth_bytes);
+        let token = sent.split('\x01').find_map(|field| field.strip_prefix("auth=Bearer "));
+        let reason = reason.filter(|reason| token.is_some_and(|token| !reason.contains(token)));
+        ClientError::check(answer.error_code, what, reason)?;
         Ok(answer)
     }
 

@@ -5,7 +5,7 @@ use record::{BatchBuilder, Compression, Header, RecordView};
 use super::limits::Limits;
 
 /// The size limit of a batch with several records before compression, unless the source needs a smaller one.
-const BATCH_BYTES: usize = 512 << 10;
+const BATCH_BYTES: u64 = 512 << 10;
 
 /// The batches for one partition. They have no producer yet.
 pub(super) struct Batches<'a> {
@@ -27,8 +27,13 @@ impl<'a> Batches<'a> {
         let parts =
             headers.iter().flat_map(|header| [Some(header.key), header.value]).chain([record.key, record.value]);
         let size_bytes: usize = parts.flatten().map(<[u8]>::len).sum();
+        let (name, max_bytes) = self.limits.record;
+        if compression != Compression::None && size_bytes as u64 > max_bytes {
+            return Err(format!("a record of {size_bytes} bytes; raise {name} at the source"));
+        }
+        let max_bytes = BATCH_BYTES.min(self.limits.batch.1 / 2);
         let fits = |(batch, codec): &(BatchBuilder, Compression)| {
-            *codec == compression && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes / 2)
+            *codec == compression && (batch.size_bytes() + size_bytes) as u64 <= max_bytes
         };
         if !self.open.as_ref().is_some_and(fits) {
             self.finish();

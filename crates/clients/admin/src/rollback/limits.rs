@@ -1,5 +1,6 @@
 //! The records that a topic accepts and keeps, according to its settings.
 
+use std::cmp::min_by_key;
 use std::collections::BTreeMap;
 
 use client::{Client, ClientError, Resource};
@@ -17,7 +18,9 @@ type Limit = (&'static str, u64);
 pub(super) struct Limits {
     /// False if the user may not read the settings. There are no limits to check then.
     are_known: bool,
-    pub(super) max_batch_bytes: usize,
+    /// The size limit of a batch, and of a record before its compression.
+    pub(super) batch: Limit,
+    pub(super) record: Limit,
     /// The compression in which the topic stores all batches, if it has one. The size limit applies after it.
     pub(super) compression: Option<Compression>,
     pub(super) min_in_sync: usize,
@@ -45,20 +48,17 @@ impl Limits {
     }
 
     fn parse(settings: &BTreeMap<&str, &str>) -> Self {
-        let count = |name| settings.get(name).and_then(|value| value.parse().ok());
         let limit = |name| (name, settings.get(name).and_then(|value| value.parse().ok()).unwrap_or(u64::MAX));
         let has = |name, word| settings.get(name).is_some_and(|value| value.contains(word));
         Limits {
             are_known: !settings.is_empty(),
-            max_batch_bytes: ["max.message.bytes", "segment.bytes"]
-                .into_iter()
-                .filter_map(count)
-                .fold(usize::MAX, usize::min),
+            batch: min_by_key(limit("max.message.bytes"), limit("segment.bytes"), |(_, bytes)| *bytes),
+            record: limit("max.decompressed.message.bytes"),
             compression: match settings.get("compression.type") {
                 Some(&"uncompressed") => Some(Compression::None),
                 name => Compression::ALL.into_iter().find(|it| name == Some(&it.name())),
             },
-            min_in_sync: count("min.insync.replicas").unwrap_or(0),
+            min_in_sync: settings.get("min.insync.replicas").and_then(|value| value.parse().ok()).unwrap_or(0),
             replaces_timestamps: has("message.timestamp.type", "LogAppendTime"),
             has_old_format: settings
                 .get("message.format.version")

@@ -52,10 +52,11 @@ impl Writer<'_> {
         let PartitionRollback { clusters, sides, index, .. } = self.partition;
         let rejected = |reason: &str| self.partition.rejected(reason);
         let batch = builder.build().map_err(|err| rejected(&format!("records that can't be written: {err}")))?;
-        if batch.len() > sides.limits.max_batch_bytes {
+        let (name, max_bytes) = sides.limits.batch;
+        if batch.len() as u64 > max_bytes {
             let (bytes, or) =
                 (batch.len(), sides.limits.compression.map_or("", |_| ", or set compression.type=producer"));
-            return Err(rejected(&format!("a record of {bytes} bytes; raise max.message.bytes at the source{or}")));
+            return Err(rejected(&format!("a record of {bytes} bytes; raise {name} at the source{or}")));
         }
         if self.mode == Mode::Check {
             return Ok(());
