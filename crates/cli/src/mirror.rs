@@ -171,12 +171,11 @@ impl Resync {
         let response = client.mirror(&Request::PlanResync(request.clone())).await?;
         let Response::Planned(plans) = response else { return Err(unexpected(&response)) };
         check_plans(plans.iter(), &accepts).map_err(|(_, refusal)| refusal)?;
-        let topics: Vec<String> = plans.iter().map(|plan| plan.topic.clone()).collect();
         if !self.dry_run {
             let names = topics.join(", ");
             self.confirm
                 .ask(&format!("This replaces the records and the committed offsets of {names} by the source's"))?;
-            client.mirror(&Request::Resync(mirror_api::Resync { topics, ..request })).await?;
+            client.mirror(&Request::Resync(request)).await?;
         }
         let mut report = output.step_report();
         for plan @ TopicPlan { topic, .. } in &plans {

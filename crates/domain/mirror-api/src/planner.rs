@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::Progress;
 use crate::plan::{Flag, Step, TopicPlan, describe};
+use crate::{GroupCommit, Progress, Selection};
 
 /// The facts about one partition. `None` is always a fact that is not known.
 #[derive(Clone, Debug)]
@@ -40,6 +40,23 @@ pub struct Positions {
     pub at_source: Option<i64>,
     /// True if the mirror copies the group's offsets.
     pub is_mirrored: bool,
+}
+
+impl Positions {
+    /// Returns the positions of the groups with these commits. `at_source` looks up a group's offset at the source.
+    pub fn of(
+        commits: &[GroupCommit],
+        selection: &Selection,
+        at_source: impl Fn(&str) -> Option<i64>,
+    ) -> BTreeMap<String, Self> {
+        let positions = |&GroupCommit { ref group, offset: here, is_copy, .. }: &GroupCommit| {
+            (
+                group.clone(),
+                Positions { here, is_copy, at_source: at_source(group), is_mirrored: selection.has_group(group) },
+            )
+        };
+        commits.iter().map(positions).collect()
+    }
 }
 
 /// The records that a partition has got since its promotion, and their places at the source.

@@ -141,7 +141,7 @@ pub enum Response {
     Resynced(Vec<String>),
     /// The groups that have committed offsets in a topic.
     Groups(BTreeSet<String>),
-    /// The committed offsets in a topic.
+    /// The committed offsets in a topic, in order.
     Commits(Vec<GroupCommit>),
     /// The plan for each topic.
     Planned(Vec<TopicPlan>),
@@ -162,6 +162,13 @@ pub struct GroupCommit {
     pub metadata: String,
     /// True if a mirror has written it, and false if a client has.
     pub is_copy: bool,
+}
+
+impl GroupCommit {
+    /// Returns those of a topic's ordered commits that are in one partition.
+    pub fn in_partition(all: &[Self], index: i32) -> &[Self] {
+        &all[all.partition_point(|it| it.partition < index)..all.partition_point(|it| it.partition <= index)]
+    }
 }
 
 /// The result of checking a source.

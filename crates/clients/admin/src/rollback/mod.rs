@@ -220,7 +220,8 @@ impl Rollback<'_> {
         commits: &[GroupCommit],
     ) -> Result<(RolledBack, Vec<Survey<'a>>), RollbackError> {
         let surveys = self.partitions(sides).await?.into_iter().map(|partition| {
-            let offsets = commits_in(commits, partition.index).iter().map(|commit| commit.offset).collect();
+            let offsets =
+                GroupCommit::in_partition(commits, partition.index).iter().map(|commit| commit.offset).collect();
             partition.survey(offsets)
         });
         let surveys: Vec<_> = surveys.collect();
@@ -247,14 +248,10 @@ impl Rollback<'_> {
         let (topic, theirs) = (&sides.local.name, groups::read_source(self.source, &sides.source, commits).await?);
         let facts = surveys.iter().map(|Survey { partition, replay, .. }| {
             let key = (topic.clone(), partition.index);
+            let at_source = |group: &str| Some(theirs.get(group)?.get(&key)?.offset);
             let groups =
-                commits_in(commits, partition.index).iter().map(|GroupCommit { group, offset, is_copy, .. }| {
-                    let at_source = theirs.get(group).and_then(|all| Some(all.get(&key)?.offset));
-                    let is_mirrored = sides.selection.has_group(group);
-                    (group.clone(), Positions { here: *offset, is_copy: *is_copy, at_source, is_mirrored })
-                });
-            let logs =
-                Logs { local: partition.local.clone(), source: partition.source.clone(), groups: groups.collect() };
+                Positions::of(GroupCommit::in_partition(commits, partition.index), &sides.selection, at_source);
+            let logs = Logs { local: partition.local.clone(), source: partition.source.clone(), groups };
             Facts::Rollback(logs, replay.clone())
         });
         Ok(mirror_api::plan(topic, &facts.collect::<Vec<_>>()))
@@ -333,11 +330,6 @@ impl Rollback<'_> {
         });
         partitions.collect()
     }
-}
-
-/// Returns the commits of one partition. They are all in one topic, and in order.
-fn commits_in(commits: &[GroupCommit], index: i32) -> &[GroupCommit] {
-    &commits[commits.partition_point(|it| it.partition < index)..commits.partition_point(|it| it.partition <= index)]
 }
 
 fn offset_in(offsets: &BTreeMap<i32, i64>, topic: &Topic, index: i32) -> Result<i64, RollbackError> {

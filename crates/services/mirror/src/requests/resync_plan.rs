@@ -5,7 +5,9 @@ use std::sync::Arc;
 use client::Topic;
 use controller::TopicImage;
 use futures::{StreamExt, stream};
-use mirror_api::{Comparison, Facts, Flag, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState};
+use mirror_api::{
+    Comparison, Facts, Flag, GroupCommit, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState,
+};
 use model::PartitionId;
 
 use crate::calls::{Call, ask};
@@ -40,13 +42,10 @@ pub(super) async fn plan(
         let no_leader = |side| format!("{name}-{} has no leader {side}; try again", id.index);
         let progress = report.of(id).ok_or_else(|| no_leader("here"))?;
         let theirs_range = ranges.get(&key).cloned().or(source.partition(id.index).is_err().then_some(0..0));
-        let groups = commits.iter().filter(|commit| commit.partition == id.index).map(|commit| {
-            let at_source = theirs.get(&commit.group).and_then(|all| Some(all.get(&key)?.offset));
-            let is_mirrored = link.selection.has_group(&commit.group);
-            (commit.group.clone(), Positions { here: commit.offset, is_copy: commit.is_copy, at_source, is_mirrored })
-        });
+        let at_source = |group: &str| Some(theirs.get(group)?.get(&key)?.offset);
+        let groups = Positions::of(GroupCommit::in_partition(&commits, id.index), &link.selection, at_source);
         let source = theirs_range.ok_or_else(|| no_leader("at the source"))?;
-        let logs = Logs { local: progress.start..progress.end, source, groups: groups.collect() };
+        let logs = Logs { local: progress.start..progress.end, source, groups };
         partitions.push(async move {
             let common_end = common_end(service, link, topic, id, progress).await;
             Facts::Resync { common_end: common_end.filter(|end| *end <= logs.source.end), logs }
@@ -58,7 +57,7 @@ pub(super) async fn plan(
         plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
     }
     for problem in active {
-        let (problem, fix) = problem.split_once("; ").unwrap_or((&problem, "stop it"));
+        let (problem, fix) = problem.rsplit_once("; ").unwrap_or((&problem, "stop it"));
         plan.add_risk(Flag::AcceptLoss, format!("{problem}, and would skip records of the new copy"), fix);
     }
     for problem in readers::queues_of(service, name) {

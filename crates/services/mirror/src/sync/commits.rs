@@ -281,7 +281,7 @@ fn changes(
     source.iter().filter_map(change).collect()
 }
 
-/// Returns the progress of each changed partition, or `None` if its leader does not respond. Omits the topics that
+/// Returns the progress of each changed partition, or `None` if it has no leader or was promoted meanwhile. Omits the topics that
 /// the source has recreated.
 async fn copy_progress<'a>(
     service: &MirrorService,
@@ -298,7 +298,7 @@ async fn copy_progress<'a>(
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
     let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
     let report = report::gather(service, link, Some(topics.into_iter().collect())).await;
-    Ok(changes.iter().map(|change| (change.id, report.of(change.id))).collect())
+    Ok(changes.iter().map(|change| (change.id, report.of(change.id).filter(|it| !it.is_writable))).collect())
 }
 
 impl Change {
