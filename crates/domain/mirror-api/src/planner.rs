@@ -175,6 +175,15 @@ impl Planner<'_> {
             let to = position.max(source.start);
             if positions.at_source.is_none_or(|from| from < to && !positions.is_copy) {
                 self.step(Step::MoveAtSource { group: group.clone(), from: positions.at_source, to });
+                let passed = positions.at_source.unwrap_or(0).max(source.start)..to.min(common_end);
+                if local.start >= common_end && !passed.is_empty() {
+                    let problem = format!(
+                        "the group {group} passes {} of {name}, which this cluster has deleted and can't compare",
+                        describe(&passed)
+                    );
+                    let fix = format!("if the source was not restored, first set it to offset {} there", passed.end);
+                    self.plan.add_risk(Flag::AcceptLoss, problem, &fix);
+                }
             }
             if !positions.is_mirrored {
                 self.note(&format!("the mirror does not copy the group {group}, so it must continue at the source"));

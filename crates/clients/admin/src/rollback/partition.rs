@@ -83,8 +83,7 @@ impl<'a> PartitionRollback<'a> {
             for batch in fetched.batches() {
                 first_batch.get_or_insert((batch.base_offset(), batch.count() > batch.last_offset_delta()));
                 let Some(commits) = Marker::commits_of(&batch) else { continue };
-                // If the promotion's markers are deleted here, a transaction may have begun anywhere.
-                let first = open.remove(&batch.producer_id()).or((self.local.start > common_end).then_some(0));
+                let first = open.remove(&batch.producer_id());
                 first_unread = first.filter(|_| commits).map_or(first_unread, |first| first.min(first_unread));
             }
         }

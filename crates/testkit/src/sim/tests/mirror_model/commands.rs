@@ -129,6 +129,9 @@ impl Operator {
         }
         if command == Command::Rollback && flags.contains(&Flag::AcceptLoss) {
             self.model.give_up_deleted();
+            if plan.iter().chain(&ran).flat_map(|plan| &plan.risks).any(|risk| risk.problem.contains("can't compare")) {
+                self.model.give_up_passed(&self.source.logs().await);
+            }
         }
         self.look().await;
         // An open transaction hides the records behind it.

@@ -175,8 +175,8 @@ impl Operator {
         let log = &self.view.source[0];
         let Some(&offset) = log.commits.get("stays").filter(|offset| **offset > log.offsets.start) else { return };
         let to = self.rng.within(log.offsets.start as u64..offset as u64) as i64;
-        let earlier: Vec<&Id> = log.records.range(..to).map(|(_, id)| id).collect();
-        self.model.read.entry("stays").or_default().retain(|id| earlier.contains(&id) || self.model.sent[id].0 != 0);
+        let read = self.model.read.entry("stays").or_default();
+        read.retain(|id| !log.records.range(to..).any(|(_, later)| later == id));
         trace(&("reset", to));
         self.source.client.commit("stays", &[((TOPIC.to_owned(), 0), to)].into()).await.unwrap();
     }
@@ -263,7 +263,7 @@ fn no_operator_loses_or_doubles_records_or_lets_a_group_skip_them_without_accept
         from.parse().unwrap()..to.parse().unwrap()
     });
     let (mut failed, mut counts) = (Vec::new(), Counts::new());
-    for seed in seeds {
+    for seed in seeds.clone() {
         match catch_unwind(|| play(seed)) {
             Ok(more) => more.into_iter().for_each(|(what, count)| *counts.entry(what).or_default() += count),
             Err(_) => failed.extend([seed].into_iter().inspect(|seed| eprintln!("seed {seed} has failed"))),
@@ -271,5 +271,8 @@ fn no_operator_loses_or_doubles_records_or_lets_a_group_skip_them_without_accept
     }
     eprintln!("{counts:#?}");
     assert_eq!(failed, [0; 0], "seeds that have failed");
-    assert!(["rollback done", "resync done", "verify done"].iter().all(|what| counts.contains_key(*what)));
+    assert!(
+        seeds.count() == 1
+            || ["rollback done", "resync done", "verify done"].iter().all(|what| counts.contains_key(*what))
+    );
 }

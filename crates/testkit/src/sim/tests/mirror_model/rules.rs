@@ -45,6 +45,11 @@ impl Model {
     pub(super) fn restored(&mut self, source: &[Log]) {
         self.has_diverged = true;
         self.foreign.clear();
+        self.give_up_passed(source);
+    }
+
+    /// Notes that no group needs to read the records before its offset at the source.
+    pub(super) fn give_up_passed(&mut self, source: &[Log]) {
         for log in source {
             for (group, offset) in &log.commits {
                 self.read.entry(group).or_default().extend(log.records.range(..offset).map(|(_, id)| *id));
