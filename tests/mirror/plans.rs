@@ -43,6 +43,39 @@ fn a_partition_that_had_diverged_is_not_written_to_the_source_again() {
 }
 
 #[test]
+fn a_paused_copy_takes_no_offsets_and_no_promotion_from_a_source_that_was_restored() {
+    let (mut broker, target) = start();
+    let (source, target) = (&broker.address(), &target.address());
+    consume(source, 4);
+    let restore = back_up(&mut broker);
+    write(source, "orders", &["lost"]);
+    wait_for_copy(target, "old");
+    wait_for_output(target, "group describe g", "orders\t0\t4\t5\t");
+    tidelog(target, "mirror pause old");
+    restore(&mut broker);
+    write(source, "orders", &["other"]);
+    assert_eq!(consume(source, 1), "other\n");
+    let planned = command(target, "mirror promote old --all --force --dry-run").finish();
+    assert!(planned.stderr.contains("orders-0: the source has other records before offset 5"), "{planned:?}");
+    tidelog(target, "mirror resume old");
+    assert_fails(command(target, "mirror promote old --all --quiet-period 0s"), "orders-0 has stopped");
+    tidelog(target, "mirror promote old --all --force");
+    assert_eq!(consume(target, 1), "lost\n");
+}
+
+#[test]
+fn a_former_primary_takes_the_offsets_of_groups_that_have_moved_away() {
+    let (a, b) = start();
+    let (a, b) = (&a.address(), &b.address());
+    consume(a, 1);
+    tidelog(a, &format!("mirror create old --source {b} --topics orders --reverse"));
+    assert_eq!(consume(b, 2), "1\n2\n");
+    promote(b, "orders");
+    wait_for_output(a, "mirror status old", "orders\tcopying");
+    assert_eq!(consume(a, 1), "3\n");
+}
+
+#[test]
 fn a_group_skips_neither_the_sources_later_records_nor_a_transaction_that_it_has_committed() {
     let (source, target) = start();
     let (source, target) = (&source.address(), &target.address());

@@ -99,9 +99,9 @@ impl Rollback {
                 "topic": topic, "rolled_back": !self.dry_run, "records": records, "earlier_records": earlier_records,
                 "groups": groups, "plan": lines,
             });
-            report.step(&line, result)?;
             lines.retain(|line| shown.insert(line.clone()));
             warn(&lines);
+            report.step(&line, result)?;
         }
         report.end(Ok(()))
     }

@@ -163,6 +163,12 @@ impl Planner<'_> {
             self.plan.add_risk(Flag::AcceptLoss, problem, "save them here first");
             deleted = deleted.start.min(common_end)..source.start;
         }
+        if common_end < local.start {
+            self.note(&format!(
+                "this cluster has deleted {}, so this run can't write them",
+                describe(&(common_end..local.start))
+            ));
+        }
         let returning = source.start..local.start.min(common_end);
         if !returning.is_empty() {
             self.note(&format!("the source still has {}, so deleted records come back", describe(&returning)));
@@ -234,19 +240,25 @@ impl Planner<'_> {
             if to != Some(here) {
                 self.step(Step::MoveHere { group: group.clone(), from: here, to });
             }
-            let fix = "first commit its offset at the source";
-            match to {
-                None => {
-                    let problem = format!("the group {group} loses its offset in {name}, and may skip records");
-                    let fix = if is_mirrored { fix } else { "first add it to the mirror's --groups" };
-                    self.plan.add_risk(Flag::AcceptLoss, problem, fix);
+            // Beyond the common end, the same offset means other records at the source.
+            let same = common_end.map(|end| here.min(end));
+            let fix = match same {
+                _ if !is_mirrored => "first add it to the mirror's --groups".to_owned(),
+                Some(same) => format!("first set it to offset {same} at the source"),
+                None => "keep the topic here".to_owned(),
+            };
+            let (needs, problem) = match to {
+                None => (Flag::AcceptLoss, format!("loses its offset in {name}, and may skip records")),
+                Some(_) if is_copy => continue,
+                Some(to) if to < same.unwrap_or(here) => {
+                    (Flag::AcceptDuplicates, format!("is set back in {name}, and reads records again"))
                 }
-                Some(to) if !is_copy && to < here.min(common_end.unwrap_or(here)) => {
-                    let problem = format!("the group {group} is set back in {name}, and reads records again");
-                    self.plan.add_risk(Flag::AcceptDuplicates, problem, fix);
+                Some(to) if to > here && common_end > Some(here) => {
+                    (Flag::AcceptLoss, format!("is moved forward in {name}, past records that it has yet to read here"))
                 }
-                Some(_) => {}
-            }
+                Some(_) => continue,
+            };
+            self.plan.add_risk(needs, format!("the group {group} {problem}"), &fix);
         }
         self.check_unread(&behind, deleted.end);
     }

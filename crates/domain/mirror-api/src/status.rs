@@ -78,6 +78,9 @@ pub struct Progress {
     pub source_end: Option<i64>,
     /// The time since this leader last saw the source's high watermark.
     pub source_end_age_ms: Option<i64>,
+    /// True unless a recent fetch has shown that the source continues the copy. It may have been restored from a backup.
+    #[serde(default)]
+    pub is_unverified: bool,
     /// The time since the copy last had all records of the source.
     pub lag_ms: Option<i64>,
     /// The number of open transactions.

@@ -2,10 +2,11 @@
 //! a default.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use mirror_api::{decode, encode};
+use mirror_api::{Comparison, decode, encode};
 use model::{BrokerId, PartitionId, TopicId};
 use node::kinds;
 use serde::de::DeserializeOwned;
@@ -25,10 +26,12 @@ pub(crate) enum Call {
     Report(Option<Vec<TopicId>>),
     /// Tells the coordinator of these groups to copy their offsets.
     CopyCommits(Vec<String>),
-    /// Like `CopyCommits`, and also replaces the offsets that clients have committed in a topic.
-    ReplaceCommits(Vec<String>, TopicId),
+    /// Like `CopyCommits`, and also replaces the offsets that clients have committed in some topics.
+    ReplaceCommits(Vec<String>, BTreeSet<TopicId>),
     /// Tells a partition's leader to compare it with the source, from an offset on.
     Compare(PartitionId, i64),
+    /// Like `Compare`, for the batch before an offset. It ignores all later records.
+    CompareBefore(PartitionId, i64),
     /// Asks the leader of these partitions of `__consumer_offsets` for the groups that read these topics.
     Readers(Vec<PartitionId>, BTreeSet<String>),
 }
@@ -51,6 +54,22 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     decode(&response)?
 }
 
+/// Returns true if the source has the same last batch as a partition with these offsets. Two histories
+/// don't end with the same batch.
+pub(crate) async fn has_same_history(
+    service: &MirrorService,
+    link: &Link,
+    id: PartitionId,
+    Range { start, end }: Range<i64>,
+) -> Result<bool, String> {
+    if start >= end {
+        return Ok(true);
+    }
+    let leader = service.leader_at(id).map_err(|_| "the partition has no leader")?;
+    let last: Comparison = ask(service, link, leader, Call::CompareBefore(id, end)).await?;
+    if last.next.is_some() { Err("the source is too slow".to_owned()) } else { Ok(last.difference.is_none()) }
+}
+
 /// Answers the call of another broker.
 ///
 /// # Errors
@@ -67,9 +86,12 @@ fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFutur
         match call {
             Call::Report(topics) => encode(&Ok::<_, String>(report::local(service.node(), link, topics.as_deref()))),
             Call::Readers(partitions, topics) => encode(&readers::local(service, &partitions, &topics)),
-            Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups, None).await),
-            Call::ReplaceCommits(groups, topic) => encode(&copy_here(service, link, &groups, Some(topic)).await),
-            Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from).await),
+            Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups, &BTreeSet::new()).await),
+            Call::ReplaceCommits(groups, topics) => encode(&copy_here(service, link, &groups, &topics).await),
+            Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from, None).await),
+            Call::CompareBefore(partition, end) => {
+                encode(&compare(service.node(), link, partition, end - 1, Some(end)).await)
+            }
         }
     })
 }

@@ -74,6 +74,7 @@ pub(crate) fn local(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Rep
         let mut progress = Progress {
             // The role is read first, because it changes last.
             is_writable: partition.mirror().is_none(),
+            is_unverified: true,
             start: partition.log.log_start(),
             end: partition.log.log_end(),
             open_transactions: partition.open_transactions().len(),

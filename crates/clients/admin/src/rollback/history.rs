@@ -27,7 +27,8 @@ impl PartitionRollback<'_> {
         let mut rest = start..self.local.end.min(self.source.end);
         while let Some(ours) = self.fetch_local(&mut rest).await? {
             let ours: BTreeMap<i64, BatchHeader> = ours.batches().map(|batch| (batch.base_offset(), *batch)).collect();
-            let mut part = ours.keys().next().copied().unwrap_or(rest.start)..rest.start;
+            // The source may have deleted the start of the first batch.
+            let mut part = ours.keys().next().map_or(rest.start, |first| start.max(*first))..rest.start;
             while let Some(theirs) = self.fetch_source(&mut part).await? {
                 for theirs in theirs.batches() {
                     match ours.get(&theirs.base_offset()) {
@@ -57,10 +58,13 @@ impl PartitionRollback<'_> {
         if theirs.is_some_and(is_other) {
             return Ok(());
         }
-        Err(RollbackError::other_history(&format!(
-            "it is unknown which records of {} the source has: it had stopped or had no leader at the promotion",
-            self.name()
-        )))
+        Err(self.clusters.other_history(
+            &self.sides.local.name,
+            &format!(
+                "it is unknown which records of {} the source has: it had stopped or had no leader at the promotion",
+                self.name()
+            ),
+        ))
     }
 
     /// Compares the last records that both sides have. Earlier ones are not read: two histories end with equal records
@@ -138,7 +142,7 @@ impl PartitionRollback<'_> {
     }
 
     fn diverged(&self, how: &str) -> RollbackError {
-        RollbackError::other_history(&format!("at the source, {} {how}", self.name()))
+        self.clusters.other_history(&self.sides.local.name, &format!("at the source, {} {how}", self.name()))
     }
 }
 

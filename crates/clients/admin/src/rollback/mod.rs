@@ -85,15 +85,6 @@ pub enum RollbackError {
     Refused(String),
 }
 
-impl RollbackError {
-    fn other_history(evidence: &str) -> Self {
-        RollbackError::Refused(format!(
-            "{evidence}, so a rollback could lose or double records; keep the topic here, or save its new records, replace \
-             it with `tidelog mirror resync --force --accept-loss`, and write them to the source yourself"
-        ))
-    }
-}
-
 /// A topic in both clusters.
 struct Sides {
     status: TopicStatus,
@@ -101,6 +92,7 @@ struct Sides {
     source: Topic,
     limits: Limits,
     selection: Selection,
+    is_paused: bool,
 }
 
 /// The effect of a pass over a topic.
@@ -156,6 +148,14 @@ impl Rollback<'_> {
         Ok(Some(result))
     }
 
+    fn other_history(&self, topic: &str, evidence: &str) -> RollbackError {
+        RollbackError::Refused(format!(
+            "{evidence}, so a rollback could lose or double records; keep the topic here, or save the records that the source \
+             lacks, run `tidelog mirror resync {} --topic {topic} --force --accept-loss`, and write them to the source yourself",
+            self.mirror
+        ))
+    }
+
     /// Describes a topic. Returns `None` if it is a copy.
     async fn sides(&self, name: &str) -> Result<Option<Sides>, RollbackError> {
         let refuse = |reason: String| Err(RollbackError::Refused(reason));
@@ -177,7 +177,7 @@ impl Rollback<'_> {
             ));
         };
         if !is_same_topic(status.source_id, source.id) {
-            return Err(RollbackError::other_history(&format!("{name} was deleted and created again at the source")));
+            return Err(self.other_history(name, &format!("{name} was deleted and created again at the source")));
         }
         let count = status.partitions.len();
         if source.partitions.len() < count {
@@ -186,6 +186,7 @@ impl Rollback<'_> {
         Ok(Some(Sides {
             status,
             selection,
+            is_paused: mirror.is_paused,
             local: self.local.topic(name).await?,
             source,
             limits: Limits::of(self.source, name).await.map_err(RollbackError::Source)?,
@@ -233,6 +234,9 @@ impl Rollback<'_> {
             self.compare_settings(sides, &mut plan).await?;
         }
         plan.notes.extend(groups::warn_of_share_groups(self.local, &sides.local.name).await?);
+        if sides.is_paused {
+            plan.note_pause(self.mirror);
+        }
         let moves = groups::moves(&plan, commits);
         groups::commit(self.source, &moves, Mode::Check).await?;
         Ok((RolledBack { plan, records, earlier_records, groups: moves.into_keys().collect() }, surveys))

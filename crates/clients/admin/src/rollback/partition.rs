@@ -68,8 +68,9 @@ impl<'a> PartitionRollback<'a> {
         let common_end = replay.common_end;
         let mut open = self.aborted_by_promotion(common_end).await?;
         let (mut written, mut rest) = (Written::default(), common_end.max(self.source.start)..self.source.end);
-        let (mut foreign, mut continues_foreign, mut first_batch) = (Vec::<Range<i64>>::new(), false, None);
-        let mut first_unread = common_end;
+        let (mut foreign, mut continues_foreign) = (Vec::<Range<i64>>::new(), false);
+        // The end of the offsets that compaction has not touched.
+        let (mut first_unread, mut intact_end) = (common_end, common_end);
         while let Some(fetched) = self.fetch_source(&mut rest).await? {
             for batch in fetched.visible_batches() {
                 let is_ours = Some(batch.producer_id()) == self.sides.status.rollback_producer;
@@ -81,10 +82,13 @@ impl<'a> PartitionRollback<'a> {
                 continues_foreign = !is_ours;
             }
             for batch in fetched.batches() {
-                first_batch.get_or_insert((batch.base_offset(), batch.count() > batch.last_offset_delta()));
+                if batch.base_offset() <= intact_end && batch.count() > batch.last_offset_delta() {
+                    intact_end = batch.last_offset() + 1;
+                }
                 let Some(commits) = Marker::commits_of(&batch) else { continue };
-                let first = open.remove(&batch.producer_id());
-                first_unread = first.filter(|_| commits).map_or(first_unread, |first| first.min(first_unread));
+                // After a gap, the marker may be that of a later transaction.
+                let first = open.remove(&batch.producer_id()).filter(|_| commits || batch.base_offset() >= intact_end);
+                first_unread = first.map_or(first_unread, |first| first.min(first_unread));
             }
         }
         // Compaction may have removed a commit marker.
@@ -93,7 +97,7 @@ impl<'a> PartitionRollback<'a> {
             replay.doubt = Some("got records at the source that are deleted already");
             // The source may still know the producer. Each earlier epoch has a record, and is at most 2 after the last.
             written = Written::none_after(i16::try_from(2 * (self.source.end - common_end)).unwrap_or(i16::MAX));
-        } else if written.count == 0 && !foreign.is_empty() && first_batch != Some((common_end, true)) {
+        } else if written.count == 0 && !foreign.is_empty() && intact_end == common_end {
             replay.doubt = Some("got records at the source that are compacted already");
         }
         replay.foreign = (!committed.is_empty()).then_some(committed).into_iter().chain(foreign).collect();
@@ -190,8 +194,9 @@ impl<'a> PartitionRollback<'a> {
             return Ok(None);
         }
         let fetched = client.fetch_once(topic, &[(self.index, rest.start)].into(), true).await?.pop();
-        let missing =
-            || ClientError::Invalid(format!("{} has no records at offset {}; try again", self.name(), rest.start));
+        let missing = || {
+            ClientError::Invalid(format!("{} has changed meanwhile at offset {}; try again", self.name(), rest.start))
+        };
         let mut fetched = fetched.filter(|fetched| fetched.next_offset() > rest.start).ok_or_else(missing)?;
         fetched.truncate(rest.end);
         rest.start = fetched.next_offset();

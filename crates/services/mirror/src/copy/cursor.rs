@@ -12,6 +12,9 @@ use tokio::time::Instant;
 /// The age up to which a known end of the source counts as current. Paused partitions get a new one every 5 s.
 const FRESH_MS: i64 = 10_000;
 
+/// The time for which a fetch shows that the source continues the copy.
+const VERIFIED_MS: i64 = 3_000;
+
 /// The time in which a new cursor is expected to hear from the source.
 const FIRST_CONTACT: Duration = Duration::from_secs(5);
 
@@ -31,6 +34,8 @@ struct State {
     is_active: bool,
     /// The source's high watermark, and the time at which it was last confirmed.
     source_end: Option<(i64, i64)>,
+    /// The time of the last fetch that has continued the copy, unless there was an error or a pause since.
+    verified_ms: Option<i64>,
     /// The last time at which the copy had all records.
     caught_up_ms: Option<i64>,
     /// The timestamp of the last copied batch.
@@ -59,6 +64,11 @@ impl Cursor {
         let mut state = self.state.lock();
         state.is_active = is_active;
         state.problem.take_if(|_| !is_active);
+        state.verified_ms.take_if(|_| !is_active);
+    }
+
+    pub(super) fn set_verified(&self, at_ms: Option<i64>) {
+        self.state.lock().verified_ms = at_ms;
     }
 
     /// Records the source's high watermark at `now_ms`. `None` confirms the known one.
@@ -111,6 +121,7 @@ impl Cursor {
         let stored = self.partition.mirror().filter(|_| self.created.elapsed() > FIRST_CONTACT);
         let synced_ms = stored.and_then(|mirror| mirror.synced_ms);
         let state = self.state.lock();
+        progress.is_unverified = state.verified_ms.is_none_or(|at_ms| now_ms - at_ms > VERIFIED_MS);
         progress.source_end = state.source_end.map(|(end, _)| end);
         progress.source_end_age_ms = state.source_end.map(|(_, seen_ms)| (now_ms - seen_ms).max(0));
         let is_current = progress.lag() == Some(0) && progress.source_end_age_ms < Some(FRESH_MS);

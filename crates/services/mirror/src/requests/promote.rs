@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::status::describe_stop;
 use super::{find_topics, not_changed};
+use crate::calls::has_same_history;
 use crate::link::Link;
 use crate::report::Report;
 use crate::service::MirrorService;
@@ -91,10 +92,11 @@ pub(super) async fn promote(
         let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
         let is_complete = |id, progress: Progress| {
             let is_confirmed = progress.source_end_age_ms.is_some_and(|age_ms| age_ms <= MAX_CONFIRMATION_AGE_MS);
-            is_confirmed && ends.get(&id) == Some(&progress.end)
+            is_confirmed && !progress.is_unverified && ends.get(&id) == Some(&progress.end)
         };
         let (report, is_complete) = switch.wait_for(LAG_TIMEOUT, &is_complete).await;
         if !is_complete {
+            Switch::of(service, link, names)?.read_only().check_states()?; // a partition may have stopped meanwhile
             switch.check_quiet(ends).await?;
             let lags = ends.iter().map(|(id, end)| (end - report.of(*id).map_or(0, |it| it.end)).max(0));
             return Ok(Response::Lagging(lags.fold(0, i64::saturating_add)));
@@ -111,6 +113,9 @@ pub(super) async fn promote(
     warnings.extend(switch.topics.iter().filter(|topic| !following.topics.contains(topic)).map(|topic| {
         format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
     }));
+    if ends.is_some() {
+        warnings.extend(timeout(FORCED_TIMEOUT, following.other_histories(&report)).await.unwrap_or_default());
+    }
     warnings.extend(report.warnings());
     warnings.extend(switch.copied_denials());
     let topics = all.topics.iter().map(|topic| topic.name.to_string()).collect();
@@ -293,6 +298,22 @@ impl<'a> Switch<'a> {
         [shortened(lines.collect(), MAX_PLAN_LINES), warnings].concat()
     }
 
+    /// Returns a warning for each partition that has not noticed yet that its source has other records.
+    async fn other_histories(&self, report: &Report) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (name, id) in self.topics.iter().flat_map(|topic| topic.ids().map(|id| (&topic.name, id))) {
+            if let Some(Progress { start, end, is_unverified: true, .. }) = report.of(id)
+                && has_same_history(self.service, self.link, id, start..end).await == Ok(false)
+            {
+                warnings.push(format!(
+                    "{name}-{}: the source has other records before offset {end}, so more may be missing",
+                    id.index
+                ));
+            }
+        }
+        shortened(warnings, MAX_LINES)
+    }
+
     /// Returns a warning for each copied ACL that denies writes to the topics. It may be meant only for the source.
     fn copied_denials(&self) -> Vec<String> {
         let image = self.service.image();
@@ -313,13 +334,19 @@ impl<'a> Switch<'a> {
         if self.topics.is_empty() {
             return Default::default();
         }
-        let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.ok().and_then(Result::ok);
-        let commits = match ends {
-            Some(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits()).await.ok().and_then(Result::ok),
-            None => None,
+        let slow = |_| "the source does not respond".to_owned();
+        let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.map_err(slow).flatten();
+        let commits = match &ends {
+            Ok(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits()).await.map_err(slow).flatten(),
+            Err(reason) => Err(reason.clone()),
         };
-        let stale = "the last commits of groups were not copied, so consumers may read records again";
-        (commits.unwrap_or_else(|| LastCommits { warnings: vec![stale.to_owned()], ..LastCommits::default() }), ends)
+        let stale = |reason: String| {
+            let cause = reason.split(';').next().unwrap_or_default(); // without the advice
+            let warning =
+                format!("the last commits of groups were not copied, so consumers may read records again: {cause}");
+            LastCommits { warnings: vec![warning], ..LastCommits::default() }
+        };
+        (commits.unwrap_or_else(stale), ends.ok())
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) async fn finish_rollback(
     let groups = Vec::from_iter(readers::require_stopped(service, link, &[topic.name.as_str()]).await?.stopped);
     if keeps_records {
         // The groups continue at the source, so their offsets here must follow again.
-        sync::copy_groups(service, link, &groups, Some(id)).await.failures.pop().map_or(Ok(()), Err)?;
+        sync::copy_groups(service, link, &groups, &[id].into()).await.failures.pop().map_or(Ok(()), Err)?;
     } else if let Some(mirrored) = &topic.mirror {
         // A topic is dropped only if it can come back.
         origin(&link.source.catalog(Some(&[topic.name.as_str()])).await?, topic.name.as_str(), mirrored)?;

@@ -5,12 +5,10 @@ use std::sync::Arc;
 use client::Topic;
 use controller::TopicImage;
 use futures::{StreamExt, stream};
-use mirror_api::{
-    Comparison, Facts, Flag, GroupCommit, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState,
-};
+use mirror_api::{Facts, Flag, GroupCommit, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState};
 use model::PartitionId;
 
-use crate::calls::{Call, ask};
+use crate::calls::has_same_history;
 use crate::link::Link;
 use crate::service::MirrorService;
 use crate::{readers, report, sync};
@@ -56,6 +54,9 @@ pub(super) async fn plan(
         let problem = format!("{name} is not a copy, and loses all records that the source lacks");
         plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
     }
+    if link.is_paused(service) {
+        plan.note_pause(&link.definition.name);
+    }
     for problem in active {
         let (problem, fix) = problem.rsplit_once("; ").unwrap_or((&problem, "stop it"));
         plan.add_risk(Flag::AcceptLoss, format!("{problem}, and would skip records of the new copy"), fix);
@@ -77,11 +78,6 @@ async fn common_end(
     let mirrored =
         topic.mirror.as_ref().filter(|it| it.state != TopicState::Reversing && !it.stopped.contains_key(&id.index))?;
     let end = if mirrored.state.is_copy() { end } else { *mirrored.promoted_at.get(&id.index)? };
-    if start < end {
-        // A topic that is paused or promoted has not noticed if the source was restored.
-        let last: Comparison =
-            ask(service, link, service.leader_at(id).ok()?, Call::Compare(id, end - 1)).await.ok()?;
-        return (last.difference.is_none() && last.next.is_none()).then_some(end);
-    }
-    Some(end)
+    // A topic that is paused or promoted has not noticed if the source was restored.
+    (has_same_history(service, link, id, start..end).await == Ok(true)).then_some(end)
 }

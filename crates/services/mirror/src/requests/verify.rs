@@ -36,15 +36,22 @@ pub(super) async fn verify(
     try_join_all(comparisons).await
 }
 
-/// Compares a partition that this broker leads, from an offset on.
-pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64) -> Result<Comparison, String> {
+/// Compares a partition that this broker leads, from an offset on. With `until`, both sides count as ending there.
+pub(crate) async fn compare(
+    node: &Node,
+    link: &Link,
+    id: PartitionId,
+    from: i64,
+    until: Option<i64>,
+) -> Result<Comparison, String> {
     let image = node.image();
     let moved = || "the partition's leader has changed; try again".to_owned();
     let topic = image.topic_by_id(id.topic).ok_or_else(moved)?;
     let mirrored = topic.mirror.as_ref().ok_or_else(moved)?;
     let partition = node.led(&image, topic, id.index).map_err(|_| moved())?.partition;
     // The copy's range is read first, since the source's only moves up.
-    let copy = partition.log.log_start()..partition.log.log_end();
+    let cut = |end: i64| end.min(until.unwrap_or(end));
+    let copy = partition.log.log_start()..cut(partition.log.log_end());
     let catalog = link.source.catalog(Some(&[topic.name.as_str()])).await?;
     let different = |difference, lag| Ok(Comparison { difference: Some(difference), lag, ..Comparison::default() });
     let source = match origin(&catalog, topic.name.as_str(), mirrored) {
@@ -62,9 +69,15 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
     }
     let offset = |at| link.source.offset(source, id.index, at);
     let (start, end) = join(offset(OffsetAt::Start), offset(OffsetAt::End)).await;
-    let (start, end) = (start?, end?);
+    let (start, end) = (start?, cut(end?));
     let promoted_at = mirrored.promoted_at.get(&id.index).copied();
-    let rollback = mirrored.rollback_producer.map(|producer| CancelledRollback { producer, source_end: end });
+    if let Some(promoted_at) = promoted_at.filter(|at| end < cut(*at)) {
+        return different(format!("the source was truncated to offset {end} from {promoted_at}"), 0);
+    }
+    let rollback = mirrored
+        .rollback_producer
+        .filter(|_| until.is_none())
+        .map(|producer| CancelledRollback { producer, source_end: end });
     if !mirrored.state.is_copy() && mirrored.state != TopicState::Reversing {
         // Without its position, the promotion may have come before any offset.
         let unseen = promoted_at.unwrap_or(0)..end.min(if rollback.is_some() { start } else { start.max(copy.start) });
@@ -82,7 +95,7 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
         return different(format!("the copy has the offsets {copy:?}, and the source {:?}", start..end), lag);
     }
     if topic.mirrored().is_none() && end > copy.end {
-        let (first, last) = (copy.end, end - 1);
+        let (first, last) = (promoted_at.unwrap_or(copy.end), end - 1);
         return different(
             format!("the topic is promoted, and the source's offsets {first} to {last} are missing"),
             lag,
@@ -91,13 +104,14 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
 
     let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
     let from = from.max(start).max(copy.start.min(end));
-    let unfinished = link.comparisons.lock().remove(&id).filter(|comparer| comparer.at == from);
+    let unfinished =
+        until.is_none().then(|| link.comparisons.lock().remove(&id)).flatten().filter(|comparer| comparer.at == from);
     let mut comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
     (comparer.promoted_at, comparer.rollback) = (promoted_at, rollback);
     let mut comparer =
         comparer.run(node, (&link.source, source), end.min(copy.end), Some(Instant::now() + STEP_TIME)).await?;
     let result = Comparison { lag, ..std::mem::take(&mut comparer.result) };
-    if result.next.is_some() {
+    if result.next.is_some() && until.is_none() {
         let mut comparisons = link.comparisons.lock();
         if comparisons.len() >= MAX_COMPARED {
             comparisons.pop_first(); // some were abandoned

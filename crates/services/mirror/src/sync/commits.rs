@@ -12,12 +12,13 @@ use std::time::Duration;
 use client::{Committed, GroupListing, TopicPartition};
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
-use mirror_api::Progress;
+use futures::{FutureExt, StreamExt, stream};
+use mirror_api::{MAX_COMPARED, Progress};
 use model::{BrokerId, ErrorCode, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::calls::{Call, ask};
+use crate::calls::{Call, ask, has_same_history};
 use crate::link::Link;
 use crate::local_commits::{LocalCommit, LocalCommits};
 use crate::report;
@@ -61,7 +62,7 @@ pub async fn refresh_group(service: Arc<MirrorService>, group: &str) {
     let is_wanted = |link: &Arc<Link>| link.selection.has_group(group) && !link.is_source_down();
     let refreshes = service.mirrors.links(node).into_iter().filter(is_wanted).map(async |link| {
         while has_topics(&node.image(), &link)
-            && !copy_groups(service, &link, &[group.to_owned()], None).await.ahead.is_empty()
+            && !copy_groups(service, &link, &[group.to_owned()], &BTreeSet::new()).await.ahead.is_empty()
         {
             sleep(REFRESH_INTERVAL).await;
         }
@@ -85,7 +86,8 @@ pub async fn awaited_offsets(
                 && local.get(&(topic.name.to_string(), id.index)).is_none_or(|commit| commit.is_copy)
         };
         if partitions.iter().any(follows_source)
-            && let Ok(outcome) = timeout(REFRESH_TIMEOUT, copy_groups(service, link, &[group.to_owned()], None)).await
+            && let Ok(outcome) =
+                timeout(REFRESH_TIMEOUT, copy_groups(service, link, &[group.to_owned()], &BTreeSet::new())).await
         {
             awaited.extend(outcome.awaited);
         }
@@ -98,10 +100,19 @@ pub(crate) async fn copy_all_commits(service: &MirrorService, link: &Link) -> Co
     if !has_topics(&service.image(), link) {
         return CommitsOutcome::default();
     }
+    replace_all_commits(service, link, &BTreeSet::new()).await
+}
+
+/// Copies the offsets of all groups once. In these topics, it also replaces those of clients.
+pub(super) async fn replace_all_commits(
+    service: &MirrorService,
+    link: &Link,
+    topics: &BTreeSet<TopicId>,
+) -> CommitsOutcome {
     match source_groups(link).await {
         Ok(groups) => {
             let names: Vec<String> = groups.into_iter().filter(|it| it.kind != "share").map(|it| it.id).collect();
-            copy_groups(service, link, &names, None).await
+            copy_groups(service, link, &names, topics).await
         }
         Err(err) => CommitsOutcome { failures: vec![err], ..CommitsOutcome::default() },
     }
@@ -140,12 +151,12 @@ fn has_topics(image: &ClusterImage, link: &Link) -> bool {
     image.mirrored_topics(&link.definition.name).any(|(_, mirrored)| mirrored.state.is_copy())
 }
 
-/// Lets the coordinators of groups copy their offsets. In the topic `replaced`, those of clients are replaced too.
+/// Lets the coordinators of groups copy their offsets. In the `replaced` topics, those of clients are replaced too.
 pub(crate) async fn copy_groups(
     service: &MirrorService,
     link: &Link,
     groups: &[String],
-    replaced: Option<TopicId>,
+    replaced: &BTreeSet<TopicId>,
 ) -> CommitsOutcome {
     let (mut all, mut by_coordinator) = (CommitsOutcome::default(), BTreeMap::<BrokerId, Vec<String>>::new());
     for group in groups {
@@ -156,9 +167,9 @@ pub(crate) async fn copy_groups(
     }
     for (broker, groups) in by_coordinator {
         for some in groups.chunks(GROUPS_PER_CALL) {
-            let call = match replaced {
-                Some(topic) => Call::ReplaceCommits(some.to_vec(), topic),
-                None => Call::CopyCommits(some.to_vec()),
+            let call = match replaced.is_empty() {
+                true => Call::CopyCommits(some.to_vec()),
+                false => Call::ReplaceCommits(some.to_vec(), replaced.clone()),
             };
             match ask(service, link, broker, call).await {
                 Ok(CommitsOutcome { ahead, awaited, active, failures }) => {
@@ -187,7 +198,7 @@ pub(crate) async fn copy_here(
     service: &MirrorService,
     link: &Link,
     groups: &[String],
-    replaced: Option<TopicId>,
+    replaced: &BTreeSet<TopicId>,
 ) -> Result<CommitsOutcome, String> {
     let mut seen = link.seen_commits.lock().await;
     let (commits, failures) = read_commits(link, groups).await;
@@ -255,11 +266,11 @@ fn changes(
     source: &Commits,
     local: &LocalCommits,
     seen: Option<&BTreeMap<TopicPartition, i64>>,
-    replaced: Option<TopicId>,
+    replaced: &BTreeSet<TopicId>,
 ) -> Vec<Change> {
     let change = |(key, source): (&TopicPartition, &Committed)| {
         let topic = image.topic(&key.0).filter(|topic| topic.partition(key.1).is_some())?;
-        let is_replaced = replaced == Some(topic.id);
+        let is_replaced = replaced.contains(&topic.id);
         let mirrored =
             topic.mirrored().filter(|it| it.mirror == link.definition.name && (it.state.is_copy() || is_replaced))?;
         let local = local.get(key).filter(|_| !is_replaced);
@@ -281,8 +292,8 @@ fn changes(
     source.iter().filter_map(change).collect()
 }
 
-/// Returns the progress of each changed partition, or `None` if it has no leader or was promoted meanwhile. Omits the topics that
-/// the source has recreated.
+/// Returns the progress of each changed partition. It is `None` if the partition has no leader, was promoted meanwhile, or
+/// may have other records than the source. Omits the topics that the source has recreated.
 async fn copy_progress<'a>(
     service: &MirrorService,
     link: &Link,
@@ -298,7 +309,15 @@ async fn copy_progress<'a>(
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
     let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
     let report = report::gather(service, link, Some(topics.into_iter().collect())).await;
-    Ok(changes.iter().map(|change| (change.id, report.of(change.id).filter(|it| !it.is_writable))).collect())
+    let ids: BTreeSet<PartitionId> = changes.iter().map(|change| change.id).collect();
+    let checked = async |id| {
+        let progress = report.of(id).filter(|it| !it.is_writable)?;
+        let is_same =
+            !progress.is_unverified || has_same_history(service, link, id, progress.start..progress.end).await.ok()?;
+        is_same.then_some(progress)
+    };
+    let checks: Vec<_> = ids.into_iter().map(|id| checked(id).map(move |progress| (id, progress))).collect();
+    Ok(stream::iter(checks).buffer_unordered(MAX_COMPARED).collect().await)
 }
 
 impl Change {

@@ -6,6 +6,7 @@ use controller::MirrorChange;
 use mirror_api::{Progress, Stop, TopicState, TopicStatus};
 use model::TopicId;
 
+use super::commits::replace_all_commits;
 use crate::link::Link;
 use crate::report;
 use crate::service::MirrorService;
@@ -48,9 +49,15 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
             stops.push((id, Stop { reason, is_loss: false }));
         }
     }
-    let stops = (!stops.is_empty()).then_some(MirrorChange::Stop(stops));
-    for change in stops.into_iter().chain((!ready.is_empty()).then_some(MirrorChange::Reversed(ready))) {
-        node.controller.change_mirror(&link.definition, change).await.map_err(|err| err.to_string())?;
+    let change =
+        async |change| node.controller.change_mirror(&link.definition, change).await.map_err(|err| err.to_string());
+    if !stops.is_empty() {
+        change(MirrorChange::Stop(stops)).await?;
+    }
+    if !ready.is_empty() {
+        // The groups have moved to the source. After a failure, the status names those whose offsets differ.
+        replace_all_commits(service, link, &ready.iter().copied().collect()).await;
+        change(MirrorChange::Reversed(ready)).await?;
     }
     Ok(())
 }

@@ -141,7 +141,9 @@ impl Operator {
                 self.model.check_stored(&acknowledged, &self.view);
             }
         }
-        if command != Command::Promote && fault.is_none() {
+        // Compaction may add a risk at any time.
+        let has_new_risk = self.model.is_compacted && result.as_ref().is_err_and(|error| error.contains("or add --"));
+        if command != Command::Promote && fault.is_none() && !has_new_risk {
             assert!(result.is_ok(), "only the dry run has passed: {result:?}");
         }
         match command {

@@ -158,11 +158,11 @@ impl Operator {
         self.look().await;
         let Some(log) = self.logs(at_source).get(index as usize).cloned() else { return };
         let from = committed.get(&index).map_or(log.offsets.start, |offset| log.offsets.start.max(*offset));
-        let mut records = log.records.range(from..);
+        let (mut records, hides_divergence) = (log.records.range(from..), self.model.hides_divergence());
         let read = self.model.read.entry(group).or_default();
         read.extend(records.by_ref().take(count).map(|(_, id)| *id));
         read.extend(if at_source { &self.model.deleted_at_source } else { &self.model.deleted_here });
-        if !at_source && self.model.has_diverged {
+        if !at_source && hides_divergence {
             read.extend(log.records.range(..from).map(|(_, id)| *id));
         }
         let next = records.next().map_or(log.offsets.end.max(from), |(offset, _)| *offset);
@@ -199,6 +199,7 @@ impl Operator {
         let log = self.logs(at_source)[index as usize].clone();
         let before =
             self.rng.within(log.offsets.start as u64..log.offsets.end.max(log.offsets.start) as u64 + 1) as i64;
+        self.model.has_deleted |= before > log.offsets.start;
         let deleted = if at_source { &mut self.model.deleted_at_source } else { &mut self.model.deleted_here };
         deleted.extend(log.records.range(..before).map(|(_, id)| *id));
         trace(&("delete", at_source, index, before));

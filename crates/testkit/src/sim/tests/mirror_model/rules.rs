@@ -23,6 +23,7 @@ pub(super) struct Model {
     /// The records that retention has deleted on each side.
     pub(super) deleted_at_source: BTreeSet<Id>,
     pub(super) deleted_here: BTreeSet<Id>,
+    pub(super) has_deleted: bool,
     /// The records that the source has had since it was last restored, and that this cluster never had.
     pub(super) foreign: BTreeSet<Id>,
     copied: BTreeSet<Id>,
@@ -68,6 +69,11 @@ impl Model {
         acknowledged.iter().for_each(|id| assert!(kept.contains(id) || self.is_replaced(*id), "record {id} is lost"));
     }
 
+    /// Returns true if the two sides may have other records, and no batch is left that shows it.
+    pub(super) fn hides_divergence(&self) -> bool {
+        self.has_diverged && (self.is_compacted || self.has_deleted)
+    }
+
     /// Returns true if compaction may have removed a record. A rollback puts this cluster's records last.
     fn is_replaced(&self, id: Id) -> bool {
         let (index, at_source) = self.sent[&id];
@@ -92,7 +98,7 @@ impl Model {
             }
             // The copy of a reset takes a moment, and a promoted topic never gets it.
             let groups =
-                log.commits.iter().filter(|(group, _)| is_source || (**group != "stays" && !self.has_diverged));
+                log.commits.iter().filter(|(group, _)| is_source || (**group != "stays" && !self.hides_divergence()));
             for (group, offset) in groups {
                 for (at, id) in log.records.range(..offset).filter(|(_, id)| !self.is_replaced(**id)) {
                     let has_read = self.read.get(group).is_some_and(|read| read.contains(id));

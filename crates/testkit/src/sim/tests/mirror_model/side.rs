@@ -56,7 +56,10 @@ impl Side {
             if id.is_multiple_of(7) { (Compression::Zstd, 3000) } else { (Compression::None, 1) };
         let (key, value) = (key_of(id).to_string(), format!("{id:0width$}"));
         let batch = BatchBuilder::new().compression(compression);
-        batch.record(self.context.world.clock.now_ms(), Some(key.as_bytes()), Some(value.as_bytes()))
+        let now_ms = self.context.world.clock.now_ms();
+        let batch = batch.record(now_ms, Some(key.as_bytes()), Some(value.as_bytes()));
+        // A second record, which the model ignores, lets deletions and commits fall inside of a batch.
+        if id.is_multiple_of(3) { batch.record(now_ms, Some(b"filler"), Some(b"-")) } else { batch }
     }
 
     /// Returns true if the record is acknowledged.
@@ -139,7 +142,8 @@ impl Side {
             {
                 fetched.truncate(log.offsets.end);
                 fetched.for_each(|record| {
-                    log.records.insert(record.offset, str::from_utf8(record.value.unwrap()).unwrap().parse().unwrap());
+                    let id: Option<Id> = str::from_utf8(record.value.unwrap()).unwrap().parse().ok();
+                    log.records.extend(id.map(|id| (record.offset, id)));
                     Ok::<(), ClientError>(())
                 })?;
                 at = fetched.next_offset();
