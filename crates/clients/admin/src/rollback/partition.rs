@@ -67,7 +67,8 @@ impl<'a> PartitionRollback<'a> {
     async fn read_source(&self, replay: &mut Replay) -> Result<Written, RollbackError> {
         let common_end = replay.common_end;
         let mut open = self.aborted_by_promotion(common_end).await?;
-        let (mut written, mut rest) = (Written::default(), common_end.max(self.source.start)..self.source.end);
+        let first = common_end.max(self.source.start);
+        let (mut written, mut rest) = (Written::default(), first..self.source.end);
         let (mut foreign, mut continues_foreign) = (Vec::<Range<i64>>::new(), false);
         // The end of the offsets that compaction has not touched.
         let (mut first_unread, mut intact_end) = (common_end, common_end);
@@ -77,7 +78,7 @@ impl<'a> PartitionRollback<'a> {
                 match foreign.last_mut() {
                     _ if is_ours => written.note(&fetched, &batch).map_err(RollbackError::Source)?,
                     Some(range) if continues_foreign => range.end = batch.last_offset() + 1,
-                    _ => foreign.push(batch.base_offset().max(common_end)..batch.last_offset() + 1),
+                    _ => foreign.push(batch.base_offset().max(first)..batch.last_offset() + 1),
                 }
                 continues_foreign = !is_ours;
             }
