@@ -1,5 +1,6 @@
 //! The offsets of the groups that read a topic.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, Committed, Topic, TopicPartition};
@@ -28,11 +29,11 @@ pub(super) async fn read_source(
     let groups = Vec::from_iter(local.iter().map(|commit| commit.group.clone()).collect::<BTreeSet<_>>());
     let mut all = source.commits_of(&groups, Some(topic)).await.map_err(RollbackError::Source)?;
     for group in groups {
-        if !all.contains_key(&group) {
+        if let Entry::Vacant(entry) = all.entry(group) {
             // This request has an error.
-            match source.committed_with_metadata(&group).await {
+            match source.committed_with_metadata(entry.key()).await {
                 Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
-                commits => drop(all.insert(group, commits.map_err(RollbackError::Source)?)),
+                commits => _ = entry.insert(commits.map_err(RollbackError::Source)?),
             }
         }
     }

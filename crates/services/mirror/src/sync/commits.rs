@@ -167,9 +167,10 @@ pub(crate) async fn copy_groups(
     }
     for (broker, groups) in by_coordinator {
         for some in groups.chunks(GROUPS_PER_CALL) {
-            let call = match replaced.is_empty() {
-                true => Call::CopyCommits(some.to_vec()),
-                false => Call::ReplaceCommits(some.to_vec(), replaced.clone()),
+            let call = if replaced.is_empty() {
+                Call::CopyCommits(some.to_vec())
+            } else {
+                Call::ReplaceCommits(some.to_vec(), replaced.clone())
             };
             match ask(service, link, broker, call).await {
                 Ok(CommitsOutcome { ahead, awaited, active, failures }) => {
