@@ -19,7 +19,7 @@ pub(super) enum Command {
     Resync,
 }
 
-/// What happens during a command.
+/// A fault that is injected during a command.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fault {
     Interrupt,

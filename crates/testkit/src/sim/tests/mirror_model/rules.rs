@@ -1,4 +1,4 @@
-//! What the clients of both clusters have done, and the rules that follow from it.
+//! The history of the clients of both clusters, and the invariants that are checked against it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
