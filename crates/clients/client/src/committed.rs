@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::BrokerId;
+use model::{BrokerId, ErrorCode};
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::{FindCoordinatorRequest, OffsetFetchRequest, TopicName};
 
@@ -20,6 +20,9 @@ const MANY_GROUPS_SINCE: i16 = 8;
 
 /// The first version of OffsetFetch with `require_stable`.
 const STABLE_SINCE: i16 = 7;
+
+/// The offsets of groups, by name.
+pub type GroupCommits = BTreeMap<String, BTreeMap<TopicPartition, Committed>>;
 
 impl Client {
     /// Returns a group's offsets in these partitions, for a consumer. It waits while an open transaction may replace one, or a
@@ -59,18 +62,32 @@ impl Client {
         topic: Option<&Topic>,
     ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, i64>>, ClientError> {
         let offsets = |all: BTreeMap<_, Committed>| all.into_iter().map(|(key, it)| (key, it.offset)).collect();
-        Ok(self.commits_of(groups, topic).await?.into_iter().map(|(group, all)| (group, offsets(all))).collect())
+        Ok(self.available_commits(groups, topic).await?.into_iter().map(|(group, all)| (group, offsets(all))).collect())
     }
 
-    /// Like [`committed_by`](Self::committed_by), with the metadata of each offset.
-    ///
-    /// # Errors
-    /// Fails if no broker can be reached.
-    pub async fn commits_of(
-        &self,
-        groups: &[String],
-        topic: Option<&Topic>,
-    ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, Committed>>, ClientError> {
+    /// Like [`committed_by`](Self::committed_by), with the metadata of each offset. Also returns the error for each
+    /// omitted group that may exist.
+    pub async fn commits_of(&self, groups: &[String], topic: Option<&Topic>) -> (GroupCommits, Vec<ClientError>) {
+        let (mut commits, mut errors) = match self.available_commits(groups, topic).await {
+            Ok(commits) => (commits, Vec::new()),
+            Err(err) => return (GroupCommits::new(), vec![err]),
+        };
+        // A request for one group is retried, and has an error.
+        let missing: Vec<&String> = groups.iter().filter(|group| !commits.contains_key(*group)).collect();
+        for some in missing.chunks(MAX_GROUPS) {
+            let results = join_all(some.iter().map(|group| self.committed_with_metadata(group))).await;
+            for (group, result) in some.iter().zip(results) {
+                match result {
+                    Ok(offsets) => drop(commits.insert((*group).clone(), offsets)),
+                    Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
+                    Err(err) => errors.push(err),
+                }
+            }
+        }
+        (commits, errors)
+    }
+
+    async fn available_commits(&self, groups: &[String], topic: Option<&Topic>) -> Result<GroupCommits, ClientError> {
         let best = self.any_broker().await?.served().best(wire::ApiKey::OffsetFetch);
         if best < Some(MANY_GROUPS_SINCE) {
             let each = groups.iter().map(async |id| Some((id.clone(), self.committed_with_metadata(id).await.ok()?)));

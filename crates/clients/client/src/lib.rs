@@ -96,6 +96,7 @@ mod versions;
 pub use broker_status::{BackupStatus, ClientConnection, Connections, StorageStatus};
 pub use client::Client;
 pub use cluster::{Cluster, ClusterBroker, FinalizedFeature};
+pub use committed::GroupCommits;
 pub use error::{ClientError, NoConnection, os_error_message};
 pub use features::FeatureUpgrade;
 pub use groups::{Committed, Group, GroupListing, GroupMember, TopicPartition};

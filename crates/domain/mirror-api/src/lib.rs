@@ -5,13 +5,14 @@
 //! | module | job |
 //! |---|---|
 //! | `definition` | a mirror and its topics, as the cluster image stores them |
-//! | `plan`, `planner` | what a promotion, a rollback or a resync does; the decision, from the facts of both sides |
+//! | `facts`, `planner`, `plan` | the state of both sides; the decision of a promotion, a rollback or a resync; its result |
 //! | `requests` | the requests of tools, and their responses |
 //! | `selection` | the topics and groups that a mirror copies |
 //! | `status` | the progress of a mirror |
 //! | `unmatched` | the records that only one side has |
 
 mod definition;
+mod facts;
 mod plan;
 mod planner;
 mod requests;
@@ -26,8 +27,9 @@ pub use definition::{
     Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TokenService, TopicState,
     check_cluster_id, is_same_topic,
 };
+pub use facts::{Facts, History, Logs, Positions, Promoted, Replay, TopicFact};
 pub use plan::{Flag, Risk, Step, TopicPlan};
-pub use planner::{Facts, Logs, Positions, Replay, plan};
+pub use planner::plan;
 pub use requests::{
     Comparison, GroupCommit, MAX_COMPARED, Plan, PlannedTopic, Promote, Promotion, Request, Response, Resync,
 };

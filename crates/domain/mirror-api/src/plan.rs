@@ -91,16 +91,8 @@ impl TopicPlan {
         steps.chain(risks).chain(self.notes.iter().cloned()).collect()
     }
 
-    /// Notes that the topic's mirror is paused.
-    pub fn note_pause(&mut self, mirror: &str) {
-        self.notes.push(format!(
-            "the mirror is paused, so {} is copied only after `tidelog mirror resume {mirror}`",
-            self.topic
-        ));
-    }
-
     /// Adds a finding that needs the user's consent.
-    pub fn add_risk(&mut self, needs: Flag, problem: String, fix: &str) {
+    pub(crate) fn add_risk(&mut self, needs: Flag, problem: String, fix: &str) {
         self.risks.push(Risk { needs, problem, fix: fix.to_owned() });
     }
 }

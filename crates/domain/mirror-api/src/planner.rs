@@ -1,100 +1,57 @@
 //! Makes the [plan](TopicPlan) for a topic from the facts of both sides. It reads and changes nothing itself.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::plan::{Flag, Step, TopicPlan, describe};
-use crate::{GroupCommit, Progress, Selection};
-
-/// The facts about one partition. `None` is always a fact that is not known.
-#[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the variants describe their fields")]
-pub enum Facts {
-    /// For a promotion: the leader's report, the source's high watermark, and the offsets of groups at the source.
-    Promotion { progress: Option<Progress>, source_end: Option<i64>, groups: BTreeMap<String, i64> },
-    /// For a rollback.
-    Rollback(Logs, Replay),
-    /// For a resync. `common_end` is the offset up to which this cluster has only the source's records.
-    Resync { logs: Logs, common_end: Option<i64> },
-}
-
-/// A partition on both sides.
-#[derive(Clone, Debug)]
-pub struct Logs {
-    /// The offsets in this cluster.
-    pub local: Range<i64>,
-    /// The offsets at the source.
-    pub source: Range<i64>,
-    /// The groups that have an offset in this cluster.
-    pub groups: BTreeMap<String, Positions>,
-}
-
-/// The committed offsets of a group in one partition.
-#[derive(Clone, Copy, Debug)]
-pub struct Positions {
-    /// The offset in this cluster.
-    pub here: i64,
-    /// True if the mirror has copied it, and false if a client has committed it.
-    pub is_copy: bool,
-    /// The offset at the source, if the group has one.
-    pub at_source: Option<i64>,
-    /// True if the mirror copies the group's offsets.
-    pub is_mirrored: bool,
-}
-
-impl Positions {
-    /// Returns the positions of the groups with these commits. `at_source` looks up a group's offset at the source.
-    pub fn of(
-        commits: &[GroupCommit],
-        selection: &Selection,
-        at_source: impl Fn(&str) -> Option<i64>,
-    ) -> BTreeMap<String, Self> {
-        let positions = |&GroupCommit { ref group, offset: here, is_copy, .. }: &GroupCommit| {
-            (
-                group.clone(),
-                Positions { here, is_copy, at_source: at_source(group), is_mirrored: selection.has_group(group) },
-            )
-        };
-        commits.iter().map(positions).collect()
-    }
-}
-
-/// The records that a partition has got since its promotion, and their places at the source.
-#[derive(Clone, Debug, Default)]
-pub struct Replay {
-    /// The offset up to which both sides have the same records.
-    pub common_end: i64,
-    /// The number of records that the source lacks, and the offset of the first.
-    pub records: i64,
-    /// See [`records`](Self::records).
-    pub first_unwritten: i64,
-    /// The number of records that interrupted runs have written.
-    pub earlier_records: i64,
-    /// The source's offset for the first new record.
-    pub first_at_source: i64,
-    /// For each offset of a group here, the source's offset after the last record that the group has read.
-    pub translated: BTreeMap<i64, i64>,
-    /// The source's offsets with records that can't be read here, in order. A range that begins before `common_end` is a
-    /// transaction that the promotion has aborted.
-    pub foreign: Vec<Range<i64>>,
-    /// The reason why the source may have some of the `records` already, if there is one.
-    pub doubt: Option<&'static str>,
-    /// True if the source has stored a batch of an earlier run twice.
-    pub has_duplicates: bool,
-}
+use crate::{Facts, History, Logs, Positions, Progress, Promoted, Replay, TopicFact};
 
 /// Returns the plan for a topic. `partitions` are in the order of their indexes.
-pub fn plan(topic: &str, partitions: &[Facts]) -> TopicPlan {
+pub fn plan(topic: &str, partitions: &[Facts], topic_facts: &[TopicFact]) -> TopicPlan {
     let mut plan = TopicPlan { topic: topic.to_owned(), ..TopicPlan::default() };
     for (index, facts) in (0..).zip(partitions) {
         let mut planner = Planner { plan: &mut plan, index, name: format!("{topic}-{index}") };
         match facts {
-            Facts::Promotion { progress, source_end, groups } => planner.promotion(*progress, *source_end, groups),
+            Facts::Promotion(promoted) => planner.promotion(promoted),
             Facts::Rollback(logs, replay) => planner.rollback(logs, replay),
             Facts::Resync { logs, common_end } => planner.resync(logs, *common_end),
         }
     }
+    topic_facts.iter().for_each(|fact| add_topic_fact(&mut plan, topic, fact));
     plan
+}
+
+fn add_topic_fact(plan: &mut TopicPlan, topic: &str, fact: &TopicFact) {
+    match fact {
+        TopicFact::NotACopy => {
+            let problem = format!("{topic} is not a copy, and loses all records that the source lacks");
+            plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
+        }
+        TopicFact::RunningGroup(group) => {
+            let problem = format!("the group {group} reads {topic} here, and would skip records of the new copy");
+            plan.add_risk(Flag::AcceptLoss, problem, "stop its application, and try again");
+        }
+        TopicFact::Queue(queue) => {
+            let problem = format!("the queue {queue} would deliver all records of {topic} again");
+            let fix = "let its workers finish, redrive any dead letters that must still run, and delete the queue";
+            plan.add_risk(Flag::AcceptDuplicates, problem, fix);
+        }
+        TopicFact::SourceKeepsLess { fix } => {
+            let problem = format!("the source may delete records of {topic} that this cluster would keep");
+            plan.add_risk(Flag::AcceptLoss, problem, fix);
+        }
+        TopicFact::Paused { mirror } => plan
+            .notes
+            .push(format!("the mirror is paused, so {topic} is copied only after `tidelog mirror resume {mirror}`")),
+        TopicFact::ShareGroup(group) => plan.notes.push(format!(
+            "the progress of the share group {group} in {topic} is not moved, so it may repeat or skip records"
+        )),
+        TopicFact::SourceReplacesTimestamps => {
+            plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"))
+        }
+        TopicFact::SourceLacksReplicas => {
+            plan.notes.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"))
+        }
+    }
 }
 
 /// Adds one partition to a plan.
@@ -114,7 +71,10 @@ impl Planner<'_> {
     }
 
     /// A promotion has no risks: the source keeps all that it has.
-    fn promotion(&mut self, progress: Option<Progress>, source_end: Option<i64>, groups: &BTreeMap<String, i64>) {
+    fn promotion(&mut self, &Promoted { progress, ref stop, history, source_end, ref groups }: &Promoted) {
+        if !stop.is_empty() {
+            self.plan.notes.push(format!("{} had stopped: {stop}", self.name));
+        }
         let Some(progress @ Progress { end, .. }) = progress else {
             return self.note("it has no leader, so its lag is unknown, and it can't be rolled back");
         };
@@ -127,7 +87,13 @@ impl Planner<'_> {
             )),
             (None, None) => self.note(&format!("records from offset {end} on may be missing")),
         }
-        for (group, from) in groups.iter().filter(|(_, offset)| **offset > end) {
+        if history == Some(History::Other) {
+            self.note(&format!("the source has other records before offset {end}, so more may be missing"));
+        }
+        // Offsets are copied only from a source that has the same records.
+        for (group, from) in
+            groups.iter().filter(|(_, offset)| **offset > end && history.is_some_and(History::is_shared))
+        {
             self.step(Step::MoveHere { group: group.clone(), from: *from, to: Some(end) });
         }
         match progress.open_transactions {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::RaftGroupId;
-use node::{Problem, RepairState};
+use node::Problem;
 use shard::Shard;
 use tokio::time::{Instant, sleep};
 
@@ -64,7 +64,7 @@ fn check(service: &Maintenance) -> BTreeMap<PathBuf, RaftGroupId> {
     for (shard, here) in service.shards.load_full().iter() {
         for partition in here.shard.view().all() {
             if let Some(range) = partition.log.corrupt_ranges().first()
-                && matches!(service.repair_requests.state(partition.id), None | Some(RepairState::Repaired(_)))
+                && !service.repair_requests.is_retried(partition.id)
             {
                 service.repair_requests.add(partition.id, range.start);
             }

@@ -2,11 +2,10 @@
 //! a default.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use mirror_api::{Comparison, decode, encode};
+use mirror_api::{decode, encode};
 use model::{BrokerId, PartitionId, TopicId};
 use node::kinds;
 use serde::de::DeserializeOwned;
@@ -16,7 +15,7 @@ use crate::link::Link;
 use crate::requests::compare;
 use crate::service::MirrorService;
 use crate::sync::copy_here;
-use crate::{readers, report};
+use crate::{history, readers, report};
 
 /// A call about one mirror.
 #[derive(Clone, Serialize, Deserialize)]
@@ -30,8 +29,8 @@ pub(crate) enum Call {
     ReplaceCommits(Vec<String>, BTreeSet<TopicId>),
     /// Tells a partition's leader to compare it with the source, from an offset on.
     Compare(PartitionId, i64),
-    /// Like `Compare`, for the batch before an offset. It ignores all later records.
-    CompareBefore(PartitionId, i64),
+    /// Like `Compare`, only for the last records before an offset.
+    History(PartitionId, i64),
     /// Asks the leader of these partitions of `__consumer_offsets` for the groups that read these topics.
     Readers(Vec<PartitionId>, BTreeSet<String>),
 }
@@ -54,22 +53,6 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     decode(&response)?
 }
 
-/// Returns true if the source has the same last batch as a partition with these offsets. Two histories
-/// don't end with the same batch.
-pub(crate) async fn has_same_history(
-    service: &MirrorService,
-    link: &Link,
-    id: PartitionId,
-    Range { start, end }: Range<i64>,
-) -> Result<bool, String> {
-    if start >= end {
-        return Ok(true);
-    }
-    let leader = service.leader_at(id).map_err(|_| "the partition has no leader")?;
-    let last: Comparison = ask(service, link, leader, Call::CompareBefore(id, end)).await?;
-    if last.next.is_some() { Err("the source is too slow".to_owned()) } else { Ok(last.difference.is_none()) }
-}
-
 /// Answers the call of another broker.
 ///
 /// # Errors
@@ -88,10 +71,8 @@ fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFutur
             Call::Readers(partitions, topics) => encode(&readers::local(service, &partitions, &topics)),
             Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups, &BTreeSet::new()).await),
             Call::ReplaceCommits(groups, topics) => encode(&copy_here(service, link, &groups, &topics).await),
-            Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from, None).await),
-            Call::CompareBefore(partition, end) => {
-                encode(&compare(service.node(), link, partition, end - 1, Some(end)).await)
-            }
+            Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from).await),
+            Call::History(partition, end) => encode(&history::local(service.node(), link, partition, end).await),
         }
     })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::{Fetched, OffsetAt, Topic};
 use mirror_api::{Comparison, UnmatchedKeys};
@@ -14,6 +15,9 @@ use crate::source::{SourceClient, explain};
 
 /// The bytes that are read from the copy at a time. A fetch from the source has as many.
 const READ_BYTES: usize = 1 << 20;
+
+/// The time after which a comparison returns its result so far. A call between brokers has 10 s.
+pub(crate) const STEP_TIME: Duration = Duration::from_secs(2);
 
 /// A batch or a record in the copy, and at the source.
 type Pair<T> = [Option<T>; 2];
@@ -40,8 +44,8 @@ pub(crate) struct Comparer {
     unmatched: UnmatchedKeys,
     /// The result since the caller last took it.
     pub(crate) result: Comparison,
-    /// True if the difference is an unmatched key.
-    pub(crate) is_unmatched: bool,
+    /// The offset of the batch that differs. It is `None` if the difference is an unmatched key.
+    pub(crate) differs_at: Option<i64>,
 }
 
 impl Comparer {
@@ -55,7 +59,7 @@ impl Comparer {
             common_end: at,
             unmatched: UnmatchedKeys::default(),
             result: Comparison::default(),
-            is_unmatched: false,
+            differs_at: None,
         }
     }
 
@@ -91,7 +95,6 @@ impl Comparer {
             } else if self.at < end {
                 return Err(format!("the source returns no records at offset {}", self.at));
             } else if let Some(offset) = self.unmatched.first_offset() {
-                self.is_unmatched = true;
                 self.result.difference =
                     Some(format!("only one side has the record at offset {offset}, and no later record has its key"));
             }
@@ -121,6 +124,7 @@ impl Comparer {
         for (offset, pair) in pairs.range(..end) {
             if let Err(difference) = self.compare_pair(pair) {
                 let offset = self.at.max(*offset);
+                self.differs_at = Some(offset);
                 self.result.difference = Some(format!("the batch at offset {offset} {difference}"));
                 break;
             }

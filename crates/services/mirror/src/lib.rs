@@ -9,7 +9,7 @@
 //! | `service`, `local_commits` | the state of all mirrors; the offsets that groups have committed here |
 //! | `supervisor`, `link` | starts the tasks of each mirror; their shared state |
 //! | `source` | the client of the source |
-//! | `comparison` | compares a partition with the source |
+//! | `sides`, `comparison`, `history` | a partition and its source; compares their records; compares only the last ones |
 //! | `copy` | copies records |
 //! | `sync` | copies topics, settings, committed offsets and ACLs |
 //! | `readers` | checks that nothing reads a topic whose records are about to be replaced |
@@ -19,12 +19,14 @@
 mod calls;
 mod comparison;
 mod copy;
+mod history;
 mod link;
 mod local_commits;
 mod readers;
 mod report;
 mod requests;
 mod service;
+mod sides;
 mod source;
 mod supervisor;
 mod sync;

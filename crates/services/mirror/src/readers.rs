@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use client::Committed;
 use coordinator::Reading;
 use futures::future::try_join_all;
-use mirror_api::GroupCommit;
+use mirror_api::{GroupCommit, Risk, TopicFact};
 use model::PartitionId;
 use serde::{Deserialize, Serialize};
 
@@ -19,44 +19,54 @@ use crate::shortened;
 
 const NO_COORDINATOR: &str = "some groups have no coordinator now; try again, or see `tidelog cluster status`";
 
-pub(crate) const QUEUE_FIX: &str =
-    "let its workers finish, redrive any dead letters that must still run, and delete the queue";
-
 /// The readers that one broker coordinates. Brokers send this to each other.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Readers {
     /// The groups that only have committed offsets.
     pub(crate) stopped: BTreeSet<String>,
     /// A message for each other one.
-    pub(crate) active: Vec<String>,
-    /// The offsets of all of them. An earlier version does not send these.
+    active: Vec<String>,
+    /// The names of those, each with its topic. An earlier version sends neither these nor `commits`.
+    #[serde(default)]
+    running: Vec<(String, String)>,
+    /// The offsets of all of them.
     #[serde(default)]
     commits: Option<Vec<GroupCommit>>,
 }
 
 impl Readers {
-    /// Returns the offsets of all groups, in order.
-    pub(crate) fn commits(self) -> Result<Vec<GroupCommit>, String> {
-        let mut commits = self.commits.ok_or("a broker has an earlier version; upgrade all brokers first")?;
+    /// Returns the offsets of all groups in a topic, in order.
+    pub(crate) fn commits(&self, topic: &str) -> Result<Vec<GroupCommit>, String> {
+        let all = self.commits.as_ref().ok_or("a broker has an earlier version; upgrade all brokers first")?;
+        let mut commits: Vec<GroupCommit> = all.iter().filter(|commit| commit.topic == topic).cloned().collect();
         commits.sort();
         Ok(commits)
+    }
+
+    /// Returns the groups that still read a topic.
+    pub(crate) fn running(&self, topic: &str) -> impl Iterator<Item = TopicFact> {
+        self.running
+            .iter()
+            .filter(move |(_, read)| read == topic)
+            .map(|(group, _)| TopicFact::RunningGroup(group.clone()))
     }
 }
 
 /// Returns the groups that have committed offsets in these topics. Fails if a group or a queue still reads one.
 pub(crate) async fn require_stopped(service: &MirrorService, link: &Link, topics: &[&str]) -> Result<Readers, String> {
-    if let Some(queue) = topics.iter().find_map(|topic| queues_of(service, topic).pop()) {
-        return Err(format!("{queue}; {QUEUE_FIX}"));
+    let queue = topics.iter().find_map(|topic| mirror_api::plan(topic, &[], &queues_of(service, topic)).risks.pop());
+    if let Some(Risk { problem, fix, .. }) = queue {
+        return Err(format!("{problem}; {fix}"));
     }
     let readers = groups_of(service, link, topics).await?;
     if readers.active.is_empty() { Ok(readers) } else { Err(shortened(readers.active, MAX_LISTED).join("\n")) }
 }
 
-/// Returns a message for each queue that delivers a topic.
-pub(crate) fn queues_of(service: &MirrorService, topic: &str) -> Vec<String> {
+/// Returns the queues that deliver a topic.
+pub(crate) fn queues_of(service: &MirrorService, topic: &str) -> Vec<TopicFact> {
     let image = service.image();
     let queues = image.topics().filter(|queue| queue.queue_source() == Some(topic));
-    queues.map(|queue| format!("the queue {} would deliver all records of {topic} again", queue.name)).collect()
+    queues.map(|queue| TopicFact::Queue(queue.name.to_string())).collect()
 }
 
 /// Returns the groups that read these topics, or have done so.
@@ -74,6 +84,7 @@ pub(crate) async fn groups_of(service: &MirrorService, link: &Link, topics: &[&s
     for readers in try_join_all(calls).await? {
         all.stopped.extend(readers.stopped);
         all.active.extend(readers.active);
+        all.running.extend(readers.running);
         all.commits = all.commits.zip(readers.commits).map(|(one, other)| [one, other].concat());
     }
     Ok(all)
@@ -103,6 +114,7 @@ pub(crate) fn local(
                 Reading::Running => "stop its consumers, and try again",
             };
             readers.active.push(format!("the group {group} reads {topic} here; {fix}"));
+            readers.running.push((group, topic));
         }
     }
     Ok(Readers { commits: Some(commits), ..readers })

@@ -1,16 +1,12 @@
 //! The offsets of the groups that read a topic.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, Committed, Topic, TopicPartition};
-use mirror_api::{GroupCommit, Request, Response, Step, TopicPlan};
+use client::{Client, Committed, GroupCommits, Topic};
+use mirror_api::{GroupCommit, Request, Response, Step, TopicFact, TopicPlan};
 use model::ErrorCode;
 
 use super::{Mode, RollbackError};
-
-/// The offsets of groups, by name.
-pub(super) type Commits = BTreeMap<String, BTreeMap<TopicPartition, Committed>>;
 
 /// Returns the offsets of all groups in a topic of the mirror. Fails if something still reads it.
 pub(super) async fn read_local(client: &Client, mirror: &str, topic: &str) -> Result<Vec<GroupCommit>, RollbackError> {
@@ -25,43 +21,31 @@ pub(super) async fn read_source(
     source: &Client,
     topic: &Topic,
     local: &[GroupCommit],
-) -> Result<Commits, RollbackError> {
+) -> Result<GroupCommits, RollbackError> {
     let groups = Vec::from_iter(local.iter().map(|commit| commit.group.clone()).collect::<BTreeSet<_>>());
-    let mut all = source.commits_of(&groups, Some(topic)).await.map_err(RollbackError::Source)?;
-    for group in groups {
-        if let Entry::Vacant(entry) = all.entry(group) {
-            // This request has an error.
-            match source.committed_with_metadata(entry.key()).await {
-                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
-                commits => _ = entry.insert(commits.map_err(RollbackError::Source)?),
-            }
-        }
-    }
-    Ok(all)
+    let (all, mut errors) = source.commits_of(&groups, Some(topic)).await;
+    errors.pop().map_or(Ok(all), |err| Err(RollbackError::Source(err)))
 }
 
-/// Returns a warning for each share group that has read a topic.
-pub(super) async fn warn_of_share_groups(client: &Client, topic: &str) -> Result<Vec<String>, RollbackError> {
-    let mut warnings = Vec::new();
+/// Returns the share groups that have read a topic.
+pub(super) async fn share_groups(client: &Client, topic: &str) -> Result<Vec<TopicFact>, RollbackError> {
+    let mut found = Vec::new();
     for group in client.groups().await?.into_iter().filter(|group| group.kind.eq_ignore_ascii_case("share")) {
         let partitions = match client.share_group(&group.id).await {
             Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => continue,
             partitions => partitions?,
         };
         if partitions.iter().any(|partition| partition.topic == topic) {
-            warnings.push(format!(
-                "the progress of the share group {} in {topic} is not moved, so it may repeat or skip records",
-                group.id
-            ));
+            found.push(TopicFact::ShareGroup(group.id));
         }
     }
-    Ok(warnings)
+    Ok(found)
 }
 
 /// Returns the offsets that a plan commits at the source, with their metadata from this cluster.
-pub(super) fn moves(plan: &TopicPlan, local: &[GroupCommit]) -> Commits {
+pub(super) fn moves(plan: &TopicPlan, local: &[GroupCommit]) -> GroupCommits {
     let metadata: BTreeMap<_, _> = local.iter().map(|it| ((&it.group, it.partition), &it.metadata)).collect();
-    let mut all = Commits::new();
+    let mut all = GroupCommits::new();
     for (index, step) in &plan.steps {
         if let Step::MoveAtSource { group, to, .. } = step {
             let commit = Committed { offset: *to, metadata: metadata[&(group, *index)].clone() };
@@ -71,8 +55,8 @@ pub(super) fn moves(plan: &TopicPlan, local: &[GroupCommit]) -> Commits {
     all
 }
 
-/// Commits offsets at the source, or checks that it would accept them.
-pub(super) async fn commit(source: &Client, commits: &Commits, mode: Mode) -> Result<(), RollbackError> {
+/// GroupCommits offsets at the source, or checks that it would accept them.
+pub(super) async fn commit(source: &Client, commits: &GroupCommits, mode: Mode) -> Result<(), RollbackError> {
     for (group, offsets) in commits {
         let has_members = match mode {
             Mode::Check => {

@@ -28,7 +28,7 @@ use std::time::Duration;
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::{StreamExt, TryStreamExt, stream};
 use mirror_api::{
-    Facts, Flag, GroupCommit, Logs, Positions, Request, Selection, TopicPlan, TopicState, TopicStatus,
+    Facts, Flag, GroupCommit, Logs, Positions, Request, Selection, TopicFact, TopicPlan, TopicState, TopicStatus,
     check_cluster_id, is_same_topic,
 };
 use model::TopicId;
@@ -227,16 +227,12 @@ impl Rollback<'_> {
         });
         let surveys: Vec<_> = surveys.collect();
         let surveys: Vec<Survey> = stream::iter(surveys).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
-        let mut plan = self.plan(sides, commits, &surveys).await?;
         let records = surveys.iter().map(|survey| survey.replay.records).sum();
         let earlier_records = surveys.iter().map(|survey| survey.replay.earlier_records).sum();
-        if records + earlier_records > 0 {
-            self.compare_settings(sides, &mut plan).await?;
-        }
-        plan.notes.extend(groups::warn_of_share_groups(self.local, &sides.local.name).await?);
-        if sides.is_paused {
-            plan.note_pause(self.mirror);
-        }
+        let mut facts = if records + earlier_records > 0 { self.compare_settings(sides).await? } else { Vec::new() };
+        facts.extend(groups::share_groups(self.local, &sides.local.name).await?);
+        facts.extend(sides.is_paused.then(|| TopicFact::Paused { mirror: self.mirror.to_owned() }));
+        let plan = self.plan(sides, commits, &surveys, &facts).await?;
         let moves = groups::moves(&plan, commits);
         groups::commit(self.source, &moves, Mode::Check).await?;
         Ok((RolledBack { plan, records, earlier_records, groups: moves.into_keys().collect() }, surveys))
@@ -248,6 +244,7 @@ impl Rollback<'_> {
         sides: &Sides,
         commits: &[GroupCommit],
         surveys: &[Survey<'_>],
+        topic_facts: &[TopicFact],
     ) -> Result<TopicPlan, RollbackError> {
         let (topic, theirs) = (&sides.local.name, groups::read_source(self.source, &sides.source, commits).await?);
         let facts = surveys.iter().map(|Survey { partition, replay, .. }| {
@@ -258,7 +255,7 @@ impl Rollback<'_> {
             let logs = Logs { local: partition.local.clone(), source: partition.source.clone(), groups };
             Facts::Rollback(logs, replay.clone())
         });
-        Ok(mirror_api::plan(topic, &facts.collect::<Vec<_>>()))
+        Ok(mirror_api::plan(topic, &facts.collect::<Vec<_>>(), topic_facts))
     }
 
     /// Commits the groups' offsets at the source. Its retention goes on meanwhile, and the new records may have pushed others
@@ -279,7 +276,7 @@ impl Rollback<'_> {
                 let start = offset_in(&starts, &sides.source, partition.index)?;
                 has_deleted |= std::mem::replace(&mut partition.source.start, start) != start;
             }
-            let plan = self.plan(sides, commits, surveys).await?;
+            let plan = self.plan(sides, commits, surveys, &[]).await?;
             plan.check(self.accepts).map_err(RollbackError::Refused)?;
             let moves = groups::moves(&plan, commits);
             if has_deleted {
@@ -298,20 +295,19 @@ impl Rollback<'_> {
         )))
     }
 
-    /// Adds notes about the source's settings, and a risk unless the source is known to keep the new records.
-    async fn compare_settings(&self, sides: &Sides, plan: &mut TopicPlan) -> Result<(), RollbackError> {
-        let topic = &sides.local.name;
-        if let Err(fix) = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?) {
-            let problem = format!("the source may delete records of {topic} that this cluster would keep");
-            plan.add_risk(Flag::AcceptLoss, problem, &fix);
-        }
-        if sides.limits.replaces_timestamps {
-            plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
-        }
-        if sides.source.partitions.iter().any(|partition| partition.in_sync.len() < sides.limits.min_in_sync) {
-            plan.notes.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"));
-        }
-        Ok(())
+    /// Returns the facts about the source's settings that concern new records.
+    async fn compare_settings(
+        &self,
+        Sides { local, source, limits, .. }: &Sides,
+    ) -> Result<Vec<TopicFact>, RollbackError> {
+        let keeps_less = limits.check_keeps_as_much_as(&Limits::of(self.local, &local.name).await?).err();
+        let lacks_replicas = source.partitions.iter().any(|partition| partition.in_sync.len() < limits.min_in_sync);
+        let facts = [
+            keeps_less.map(|fix| TopicFact::SourceKeepsLess { fix }),
+            limits.replaces_timestamps.then_some(TopicFact::SourceReplacesTimestamps),
+            lacks_replicas.then_some(TopicFact::SourceLacksReplicas),
+        ];
+        Ok(facts.into_iter().flatten().collect())
     }
 
     /// Returns all partitions, with the offsets that both sides have now.

@@ -72,7 +72,7 @@ async fn repair_requested(node: &Arc<Node>) {
             let is_fenced = repair.partition.log.holes().iter().any(|hole| hole.offsets().contains(&offset));
             if is_fenced {
                 // No attempt was made yet for a short file, or for a hole that was copied from the leader.
-                if matches!(node.repair_requests.state(id), None | Some(RepairState::Repaired(_))) {
+                if !node.repair_requests.is_retried(id) {
                     repair.retry_and_log().await;
                 }
             } else if !left_alone.contains_key(&(id, offset)) && !repair.run(offset).await {

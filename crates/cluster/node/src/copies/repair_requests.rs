@@ -78,6 +78,11 @@ impl RepairRequests {
         self.states.lock().get(&partition).cloned()
     }
 
+    /// Returns true if a partition is retried regularly, since the last attempt has not repaired it.
+    pub fn is_retried(&self, partition: PartitionId) -> bool {
+        !matches!(self.states.lock().get(&partition), None | Some(RepairState::Repaired(_)))
+    }
+
     pub(crate) fn set_state(&self, partition: PartitionId, state: RepairState) {
         let mut states = self.states.lock();
         states.retain(|_, state| !matches!(state, RepairState::Repaired(at) if at.elapsed() > REPAIRED_MAX_AGE));

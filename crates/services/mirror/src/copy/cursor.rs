@@ -67,8 +67,14 @@ impl Cursor {
         state.verified_ms.take_if(|_| !is_active);
     }
 
-    pub(super) fn set_verified(&self, at_ms: Option<i64>) {
-        self.state.lock().verified_ms = at_ms;
+    /// Like [`observe`](Self::observe), for a fetch that has continued the copy.
+    pub(super) fn confirm(&self, source_end: Option<i64>, now_ms: i64) {
+        self.observe(source_end, now_ms);
+        self.state.lock().verified_ms = Some(now_ms);
+    }
+
+    pub(super) fn set_unverified(&self) {
+        self.state.lock().verified_ms = None;
     }
 
     /// Records the source's high watermark at `now_ms`. `None` confirms the known one.

@@ -1,24 +1,18 @@
 //! Checks that a source still has the history of the copy.
 //!
-//! After each error and each change of leaders, the last copied batch is fetched again and compared. This finds a
-//! source that was truncated, recreated or restored from a backup, even if it has grown past the copy since. If the source
-//! has compacted that batch, everything from its last intact batch on is [compared](crate::comparison).
+//! After each error and each change of leaders, the last copied batch is fetched again and compared. If the source has
+//! compacted that batch, everything from its last intact batch on is [compared](crate::history).
 
 use std::ops::Range;
 
 use mirror_api::Stop;
 use node::Node;
-use record::{BatchHeader, BatchView};
+use record::BatchHeader;
 
 use super::Cursor;
 use super::checks::Halt;
-use crate::comparison::Comparer;
+use crate::history::for_compacted_end;
 use crate::link::Link;
-use crate::source::explain;
-
-/// The offsets before the end of the copy at which the search for an intact batch begins, and the factor for each step.
-const FIRST_DISTANCE: i64 = 256;
-const DISTANCE_FACTOR: i64 = 8;
 
 /// Compares the last batch of a copy that ends at `end`. Returns false if compaction has changed it on one side.
 pub(super) async fn is_last_batch_intact(
@@ -46,22 +40,12 @@ pub(super) async fn compare_compacted_end(
     cursor: &Cursor,
     common: Range<i64>,
 ) -> Result<(), Halt> {
-    let (catalog, (name, index)) = (link.catalog.lock().clone(), &cursor.key);
-    let source = catalog.topics.get(&**name).ok_or_else(Halt::changing)?;
-    let mut distance = FIRST_DISTANCE;
-    while common.end - distance > common.start {
-        let fetched = link.source.client.fetch_now(source, &[(*index, common.end - distance)].into()).await;
-        let fetched = fetched.map_err(|err| Halt::Retry(explain(err)))?;
-        let is_evidence = |batch: BatchView<'_>| batch.count() > 0 && batch.base_offset() < common.end;
-        if fetched.iter().any(|fetched| fetched.visible_batches().any(is_evidence)) {
-            break;
-        }
-        distance = distance.saturating_mul(DISTANCE_FACTOR);
-    }
-    let comparer = Comparer::new(cursor.partition.clone(), true, common.start.max(common.end - distance));
-    let comparer = comparer.run(node, (&link.source, source), common.end, None).await.map_err(Halt::Retry)?;
+    let catalog = link.catalog.lock().clone();
+    let source = (&link.source, catalog.topics.get(&*cursor.key.0).ok_or_else(Halt::changing)?);
+    let comparer = for_compacted_end(source, cursor.partition.clone(), common.clone()).await.map_err(Halt::Retry)?;
+    let comparer = comparer.run(node, source, common.end, None).await.map_err(Halt::Retry)?;
     let Some(difference) = comparer.result.difference else { return Ok(()) };
     let reason = format!("the source was truncated, or has removed a tombstone early: {difference}");
     // A key that only one side has does not keep the copy from continuing, so the user may accept it.
-    Err(Halt::Stop(Stop { reason, is_loss: comparer.is_unmatched }))
+    Err(Halt::Stop(Stop { reason, is_loss: comparer.differs_at.is_none() }))
 }

@@ -189,7 +189,7 @@ impl Worker {
     fn back_off(&mut self, key: &SessionKey) {
         if let Some(slot) = self.slots.get_mut(key) {
             (slot.verified_end, slot.waits_since) = (None, None);
-            slot.job.cursor.set_verified(None);
+            slot.job.cursor.set_unverified();
             self.session.remove(key);
             self.backoffs.insert(key.clone(), Instant::now() + BACKOFF);
         }
@@ -224,8 +224,7 @@ impl Worker {
                 continue;
             }
             self.link.meter.count_copied(batches.len());
-            cursor.observe(Some(*high_watermark), now_ms);
-            cursor.set_verified(Some(now_ms));
+            cursor.confirm(Some(*high_watermark), now_ms);
             let Some(slot) = self.slots.get_mut(&cursor.key) else { continue };
             slot.verified_end = Some(*end);
             slot.waits_since.take_if(|_| !batches.is_empty() || range.is_caught_up);
@@ -301,8 +300,7 @@ impl Worker {
         for (_, slot) in self.slots.iter_mut().filter(|(key, _)| !self.backoffs.contains_key(*key)) {
             let cursor = &slot.job.cursor;
             if slot.verified_end.is_some() {
-                cursor.observe(None, now_ms);
-                cursor.set_verified(Some(now_ms));
+                cursor.confirm(None, now_ms);
             }
             let waits = had_space && (slot.verified_end.is_none() || cursor.active_lag() > Some(0));
             if waits && now >= *slot.waits_since.get_or_insert(now) + STARVED_AFTER {

@@ -100,7 +100,7 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
         }
         Request::Commits { name, topic } => {
             require_level_2(node, "a rollback")?;
-            readers::require_stopped(service, &*link(&name)?, &[&topic]).await?.commits().map(Response::Commits)
+            readers::require_stopped(service, &*link(&name)?, &[&topic]).await?.commits(&topic).map(Response::Commits)
         }
         Request::BeginRollback { name, topic, producer } => {
             require_level_2(node, "a rollback")?;

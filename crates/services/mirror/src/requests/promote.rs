@@ -7,21 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Committed, OffsetAt, TopicPartition};
+use client::{GroupCommits, OffsetAt};
 use controller::{MirrorChange, TopicImage};
-use mirror_api::{Facts, Progress, Promote, Promotion, Response, TopicState, match_topics};
+use mirror_api::{Facts, History, Progress, Promote, Promoted, Promotion, Response, TopicState, match_topics};
 use model::PartitionId;
 use security::{Acl, Operation, Permission, ResourceType};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::status::describe_stop;
 use super::{find_topics, not_changed};
-use crate::calls::has_same_history;
 use crate::link::Link;
 use crate::report::Report;
 use crate::service::MirrorService;
 use crate::source::origin;
-use crate::{report, shortened, sync};
+use crate::{history, report, shortened, sync};
 
 /// The maximum time for which the source must be quiet.
 const MAX_QUIET: Duration = Duration::from_secs(600);
@@ -45,12 +44,15 @@ const MAX_PLAN_LINES: usize = 10_000;
 /// The source's high watermarks.
 type Ends = BTreeMap<PartitionId, i64>;
 
+/// The results of comparing the ends of the copies with the source, as far as they are known.
+type Histories = BTreeMap<PartitionId, History>;
+
 /// The result of the last copy of committed offsets.
 #[derive(Default)]
 struct LastCommits {
     warnings: Vec<String>,
     /// The offsets at the source of the groups that are beyond the copy.
-    ahead: BTreeMap<String, BTreeMap<TopicPartition, Committed>>,
+    ahead: GroupCommits,
 }
 
 /// The promotion of some read-only topics.
@@ -70,52 +72,33 @@ pub(super) async fn promote(
     if quiet > MAX_QUIET {
         return Err(format!("the quiet period is at most {} s", MAX_QUIET.as_secs()));
     }
-    // Partitions and settings are copied once more.
-    let mut problems = Vec::new();
-    let before = Switch::of(service, link, names)?.read_only();
-    if !force && !before.topics.is_empty() {
-        before.check_states()?;
-        problems = sync::copy_topics(service, link)
-            .await
-            .map_err(|err| format!("{err}; if the source is gone, add --force"))?
-            .problems;
-    }
     let all = Switch::of(service, link, names)?;
+    let all = if force { all } else { all.with_last_metadata(names).await? };
     let switch = all.read_only();
-    all.check_problems(&problems, names)?;
-    let (mut commits, mut ends) = (LastCommits::default(), None);
     // A cancelled rollback gives up nothing.
     let following = all.in_states(|state| state != TopicState::RollingBack);
-    if force {
-        (commits, ends) = following.prepare_forced().await;
-    } else if !switch.topics.is_empty() {
-        let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
-        let is_complete = |id, progress: Progress| {
-            let is_confirmed = progress.source_end_age_ms.is_some_and(|age_ms| age_ms <= MAX_CONFIRMATION_AGE_MS);
-            is_confirmed && !progress.is_unverified && ends.get(&id) == Some(&progress.end)
-        };
-        let (report, is_complete) = switch.wait_for(LAG_TIMEOUT, &is_complete).await;
-        if !is_complete {
-            Switch::of(service, link, names)?.read_only().check_states()?; // a partition may have stopped meanwhile
-            switch.check_quiet(ends).await?;
-            let lags = ends.iter().map(|(id, end)| (end - report.of(*id).map_or(0, |it| it.end)).max(0));
-            return Ok(Response::Lagging(lags.fold(0, i64::saturating_add)));
+    let (commits, ends) = if following.topics.is_empty() {
+        Default::default()
+    } else if force {
+        following.prepare_forced().await
+    } else {
+        let ends = switch.wait_until_quiet(quiet).await?;
+        if let Some(lag) = switch.wait_for_copy(&ends, names).await? {
+            return Ok(Response::Lagging(lag));
         }
-        commits = switch.copy_last_commits().await?;
-    }
-    // Only a leader knows where the copy ends, which a rollback needs.
+        (switch.copy_last_commits().await?, Some(ends))
+    };
+    let histories = if ends.is_some() { following.histories().await } else { Histories::new() };
+    // Only a leader knows where the copy ends, which a rollback needs. A forced copy may still grow, so this comes last.
     let (report, _) = following.wait_for(LEADER_TIMEOUT, &|_, _| true).await;
     let quiet_ends = ends.as_ref().filter(|_| !force);
     if let Some(ends) = quiet_ends {
         switch.check_quiet(ends).await?;
     }
-    let mut warnings = following.plan(&report, ends.as_ref(), commits);
+    let mut warnings = following.plan(&report, ends.as_ref(), &histories, commits);
     warnings.extend(switch.topics.iter().filter(|topic| !following.topics.contains(topic)).map(|topic| {
         format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
     }));
-    if ends.is_some() {
-        warnings.extend(timeout(FORCED_TIMEOUT, following.other_histories(&report)).await.unwrap_or_default());
-    }
     warnings.extend(report.warnings());
     warnings.extend(switch.copied_denials());
     let topics = all.topics.iter().map(|topic| topic.name.to_string()).collect();
@@ -155,6 +138,19 @@ impl<'a> Switch<'a> {
     fn in_states(&self, is_wanted: fn(TopicState) -> bool) -> Self {
         let topics = self.topics.iter().filter(|topic| topic.mirrored().is_some_and(|it| is_wanted(it.state)));
         Switch { topics: topics.cloned().collect(), ..*self }
+    }
+
+    /// Copies partitions and settings once more, and returns the topics that `arguments` select afterwards.
+    async fn with_last_metadata(self, arguments: &[String]) -> Result<Self, String> {
+        let before = self.read_only();
+        if before.topics.is_empty() {
+            return Ok(self);
+        }
+        before.check_states()?;
+        let copied = sync::copy_topics(self.service, self.link).await;
+        let problems = copied.map_err(|err| format!("{err}; if the source is gone, add --force"))?.problems;
+        let after = Switch::of(self.service, self.link, arguments)?;
+        after.check_problems(&problems, arguments).map(|()| after)
     }
 
     /// Fails if a command's arguments select a topic with a problem. That topic need not exist here.
@@ -206,6 +202,23 @@ impl<'a> Switch<'a> {
         let ends = self.source_ends().await?;
         sleep(quiet).await;
         self.check_quiet(&ends).await.map(|()| ends)
+    }
+
+    /// Waits a moment for the copies to reach the source's `ends`. Returns the lag if they have not.
+    async fn wait_for_copy(&self, ends: &Ends, arguments: &[String]) -> Result<Option<i64>, String> {
+        let is_complete = |id, progress: Progress| {
+            // A leader of an earlier version reports only this age.
+            let is_recent = progress.source_end_age_ms.is_some_and(|age_ms| age_ms <= MAX_CONFIRMATION_AGE_MS);
+            is_recent && !progress.is_unverified && ends.get(&id) == Some(&progress.end)
+        };
+        let (report, is_complete) = self.wait_for(LAG_TIMEOUT, &is_complete).await;
+        if is_complete {
+            return Ok(None);
+        }
+        Switch::of(self.service, self.link, arguments)?.read_only().check_states()?; // a partition may have stopped meanwhile
+        self.check_quiet(ends).await?;
+        let lags = ends.iter().map(|(id, end)| (end - report.of(*id).map_or(0, |it| it.end)).max(0));
+        Ok(Some(lags.fold(0, i64::saturating_add)))
     }
 
     async fn check_quiet(&self, before: &Ends) -> Result<(), String> {
@@ -282,36 +295,33 @@ impl<'a> Switch<'a> {
     }
 
     /// Returns the lines of the topics' plans.
-    fn plan(&self, report: &Report, ends: Option<&Ends>, LastCommits { warnings, ahead }: LastCommits) -> Vec<String> {
+    fn plan(&self, report: &Report, ends: Option<&Ends>, histories: &Histories, commits: LastCommits) -> Vec<String> {
         let lines = self.topics.iter().flat_map(|topic| {
             let facts = |id: PartitionId| {
                 let key = (topic.name.to_string(), id.index);
-                let groups = ahead.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
-                let source_end = ends.map(|ends| ends[&id]);
-                Facts::Promotion { progress: report.of(id), source_end, groups: groups.collect() }
+                let groups =
+                    commits.ahead.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
+                let stop = topic.mirrored().and_then(|it| it.stopped.get(&id.index));
+                Facts::Promotion(Promoted {
+                    progress: report.of(id),
+                    stop: stop.map(|stop| stop.reason.clone()).unwrap_or_default(),
+                    history: histories.get(&id).copied(),
+                    source_end: ends.map(|ends| ends[&id]),
+                    groups: groups.collect(),
+                })
             };
-            let plan = mirror_api::plan(topic.name.as_str(), &topic.ids().map(facts).collect::<Vec<_>>());
-            let stops = topic.mirrored().into_iter().flat_map(|it| &it.stopped);
-            let stops = stops.map(|(index, stop)| format!("{}-{index} had stopped: {}", topic.name, stop.reason));
-            plan.lines(&[]).into_iter().chain(stops)
+            mirror_api::plan(topic.name.as_str(), &topic.ids().map(facts).collect::<Vec<_>>(), &[]).lines(&[])
         });
-        [shortened(lines.collect(), MAX_PLAN_LINES), warnings].concat()
+        [shortened(lines.collect(), MAX_PLAN_LINES), commits.warnings].concat()
     }
 
-    /// Returns a warning for each partition that has not noticed yet that its source has other records.
-    async fn other_histories(&self, report: &Report) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (name, id) in self.topics.iter().flat_map(|topic| topic.ids().map(|id| (&topic.name, id))) {
-            if let Some(Progress { start, end, is_unverified: true, .. }) = report.of(id)
-                && has_same_history(self.service, self.link, id, start..end).await == Ok(false)
-            {
-                warnings.push(format!(
-                    "{name}-{}: the source has other records before offset {end}, so more may be missing",
-                    id.index
-                ));
-            }
-        }
-        shortened(warnings, MAX_LINES)
+    /// Compares the ends of the copies. One that is paused has not noticed if the source was restored.
+    async fn histories(&self) -> Histories {
+        let (report, _) = self.wait_for(Duration::ZERO, &|_, _| true).await;
+        let copies = self.topics.iter().flat_map(|it| it.ids()).filter_map(|id| Some((id, report.of(id)?))).collect();
+        let all =
+            timeout(FORCED_TIMEOUT, history::of_copies(self.service, self.link, copies)).await.unwrap_or_default();
+        all.into_iter().filter_map(|(id, history)| Some((id, history.ok()?))).collect()
     }
 
     /// Returns a warning for each copied ACL that denies writes to the topics. It may be meant only for the source.
@@ -331,9 +341,6 @@ impl<'a> Switch<'a> {
 
     /// Copies the offsets that the source still gives, and returns its high watermarks if it responds.
     async fn prepare_forced(&self) -> (LastCommits, Option<Ends>) {
-        if self.topics.is_empty() {
-            return Default::default();
-        }
         let slow = |_| "the source does not respond".to_owned();
         let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.map_err(slow).flatten();
         let commits = match &ends {

@@ -1,5 +1,7 @@
 //! Drops topics and copies them again: on request, and at the end of a rollback. The mirror keeps their names meanwhile.
 
+use std::collections::BTreeSet;
+
 use client::Catalog;
 use controller::MirrorChange;
 use mirror_api::{Response, Resync, choose_topics};
@@ -43,13 +45,15 @@ pub(super) async fn resync(
     check_source(service, link, &catalog).await?;
     // A consumer may already wait for a topic that does not exist here. It has no position to keep.
     let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
-    if !force {
-        readers::require_stopped(service, link, &existing).await?;
-    }
-    if is_dry_run || accepts.is_some() {
+    if !force || is_dry_run || accepts.is_some() {
+        let readers = if force {
+            readers::groups_of(service, link, &existing).await?
+        } else {
+            readers::require_stopped(service, link, &existing).await?
+        };
         let mut plans = Vec::new();
-        for name in &names {
-            plans.push(resync_plan::plan(service, link, image.topic(name), &catalog.topics[*name]).await?);
+        for name in names.iter().filter(|_| is_dry_run || accepts.is_some()) {
+            plans.push(resync_plan::plan(service, link, image.topic(name), &catalog.topics[*name], &readers).await?);
         }
         if is_dry_run {
             return Ok(Response::Planned(plans));
@@ -58,6 +62,7 @@ pub(super) async fn resync(
     }
     change(service, link, MirrorChange::Resync { copies, released, force }).await?;
     copy_again(service, link, &names).await?;
+    sync::copy_all_commits(service, link).await; // the status shows any failure of the next round
     Ok(Response::Resynced(names.into_iter().map(str::to_owned).collect()))
 }
 
@@ -77,7 +82,7 @@ pub(super) async fn finish_rollback(
     if !current.eq(ends.iter().copied().map(Some)) {
         return Err(format!("the rollback of {} was cancelled, or a partition lacks a leader", topic.name));
     }
-    let groups = Vec::from_iter(readers::require_stopped(service, link, &[topic.name.as_str()]).await?.stopped);
+    let mut groups = Vec::from_iter(readers::require_stopped(service, link, &[topic.name.as_str()]).await?.stopped);
     if keeps_records {
         // The groups continue at the source, so their offsets here must follow again.
         sync::copy_groups(service, link, &groups, &[id].into()).await.failures.pop().map_or(Ok(()), Err)?;
@@ -86,7 +91,10 @@ pub(super) async fn finish_rollback(
         origin(&link.source.catalog(Some(&[topic.name.as_str()])).await?, topic.name.as_str(), mirrored)?;
     }
     change(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }).await?;
-    copy_again(service, link, &[topic.name.as_str()]).await
+    copy_again(service, link, &[topic.name.as_str()]).await?;
+    groups.retain(|group| link.selection.has_group(group));
+    sync::copy_groups(service, link, &groups, &BTreeSet::new()).await; // the status shows any failure of the next round
+    Ok(())
 }
 
 /// Fails if the source's topics can't be read, or are themselves copies of this cluster's.
@@ -101,12 +109,11 @@ async fn check_source(service: &MirrorService, link: &Link, catalog: &Catalog) -
     }
 }
 
-/// Creates the new copies of dropped topics at once, with the offsets of their groups.
+/// Creates the new copies of dropped topics at once.
 async fn copy_again(service: &MirrorService, link: &Link, names: &[&str]) -> Result<(), String> {
     let later =
         |problem: String| format!("the old records are dropped, and the mirror keeps trying to copy: {problem}");
     let problems = sync::copy_topics(service, link).await.map_err(later)?.problems;
-    sync::copy_all_commits(service, link).await; // the status shows any failure of the next round
     match problems.into_iter().find(|(topic, _)| names.contains(&topic.as_str())) {
         Some((_, problem)) => Err(later(problem)),
         None => Ok(()),

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use client::Topic;
 use controller::TopicImage;
 use futures::{StreamExt, stream};
-use mirror_api::{Facts, Flag, GroupCommit, Logs, MAX_COMPARED, Positions, Progress, TopicPlan, TopicState};
+use mirror_api::{Facts, GroupCommit, History, Logs, MAX_COMPARED, Positions, TopicFact, TopicPlan, TopicState};
 use model::PartitionId;
 
-use crate::calls::has_same_history;
 use crate::link::Link;
+use crate::readers::{Readers, queues_of};
 use crate::service::MirrorService;
-use crate::{readers, report, sync};
+use crate::{history, report, sync};
 
 /// Returns the plan for a topic of the source, which may not exist here. Fails if a partition or a group does not respond.
 pub(super) async fn plan(
@@ -19,12 +19,11 @@ pub(super) async fn plan(
     link: &Link,
     topic: Option<&Arc<TopicImage>>,
     source: &Topic,
+    readers: &Readers,
 ) -> Result<TopicPlan, String> {
     let name = source.name.as_str();
-    let Some(topic) = topic else { return Ok(mirror_api::plan(name, &[])) };
-    let mut readers = readers::groups_of(service, link, &[name]).await?;
-    let active = std::mem::take(&mut readers.active);
-    let commits = readers.commits()?;
+    let Some(topic) = topic else { return Ok(mirror_api::plan(name, &[], &[])) };
+    let commits = readers.commits(name)?;
     let mut groups: Vec<String> = commits.iter().map(|commit| commit.group.clone()).collect();
     groups.sort();
     groups.dedup();
@@ -45,26 +44,15 @@ pub(super) async fn plan(
         let source = theirs_range.ok_or_else(|| no_leader("at the source"))?;
         let logs = Logs { local: progress.start..progress.end, source, groups };
         partitions.push(async move {
-            let common_end = common_end(service, link, topic, id, progress).await;
-            Facts::Resync { common_end: common_end.filter(|end| *end <= logs.source.end), logs }
+            let common_end = common_end(service, link, topic, id, progress.end).await;
+            Facts::Resync { common_end, logs }
         });
     }
-    let mut plan = mirror_api::plan(name, &stream::iter(partitions).buffered(MAX_COMPARED).collect::<Vec<_>>().await);
-    if topic.mirrored().is_none_or(|it| !it.state.is_copy()) {
-        let problem = format!("{name} is not a copy, and loses all records that the source lacks");
-        plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
-    }
-    if link.is_paused(service) {
-        plan.note_pause(&link.definition.name);
-    }
-    for problem in active {
-        let (problem, fix) = problem.rsplit_once("; ").unwrap_or((&problem, "stop it"));
-        plan.add_risk(Flag::AcceptLoss, format!("{problem}, and would skip records of the new copy"), fix);
-    }
-    for problem in readers::queues_of(service, name) {
-        plan.add_risk(Flag::AcceptDuplicates, problem, readers::QUEUE_FIX);
-    }
-    Ok(plan)
+    let mut facts =
+        Vec::from_iter(topic.mirrored().is_none_or(|it| !it.state.is_copy()).then_some(TopicFact::NotACopy));
+    facts.extend(readers.running(name).chain(queues_of(service, name)));
+    facts.extend(link.is_paused(service).then(|| TopicFact::Paused { mirror: link.definition.name.clone() }));
+    Ok(mirror_api::plan(name, &stream::iter(partitions).buffered(MAX_COMPARED).collect::<Vec<_>>().await, &facts))
 }
 
 /// Returns the offset up to which a partition has only the source's records, if that is known.
@@ -73,11 +61,11 @@ async fn common_end(
     link: &Link,
     topic: &TopicImage,
     id: PartitionId,
-    Progress { start, end, .. }: Progress,
+    end: i64,
 ) -> Option<i64> {
     let mirrored =
         topic.mirror.as_ref().filter(|it| it.state != TopicState::Reversing && !it.stopped.contains_key(&id.index))?;
     let end = if mirrored.state.is_copy() { end } else { *mirrored.promoted_at.get(&id.index)? };
     // A topic that is paused or promoted has not noticed if the source was restored.
-    (has_same_history(service, link, id, start..end).await == Ok(true)).then_some(end)
+    history::before(service, link, id, end).await.is_ok_and(|it| it != History::Other).then_some(end)
 }

@@ -1,23 +1,19 @@
 //! Compares partitions with the source, in steps of limited duration.
 
-use std::time::Duration;
+use std::ops::Range;
 
-use client::OffsetAt;
-use futures::future::{join, try_join_all};
-use mirror_api::{Comparison, MAX_COMPARED, TopicState};
+use futures::future::try_join_all;
+use mirror_api::{Comparison, MAX_COMPARED, MirroredTopic, TopicState};
 use model::PartitionId;
 use node::Node;
 use tokio::time::Instant;
 
 use super::find_topic;
 use crate::calls::{Call, ask};
-use crate::comparison::{CancelledRollback, Comparer};
+use crate::comparison::{CancelledRollback, Comparer, STEP_TIME};
 use crate::link::Link;
 use crate::service::MirrorService;
-use crate::source::origin;
-
-/// The time after which a comparison returns its result so far. A call between brokers has 10 s.
-const STEP_TIME: Duration = Duration::from_secs(2);
+use crate::sides::Sides;
 
 /// Lets the leaders of partitions compare them at the same time. Each has a topic, an index and the first offset.
 pub(super) async fn verify(
@@ -36,87 +32,73 @@ pub(super) async fn verify(
     try_join_all(comparisons).await
 }
 
-/// Compares a partition that this broker leads, from an offset on. With `until`, both sides count as ending there.
-pub(crate) async fn compare(
-    node: &Node,
-    link: &Link,
-    id: PartitionId,
-    from: i64,
-    until: Option<i64>,
-) -> Result<Comparison, String> {
-    let image = node.image();
-    let moved = || "the partition's leader has changed; try again".to_owned();
-    let topic = image.topic_by_id(id.topic).ok_or_else(moved)?;
-    let mirrored = topic.mirror.as_ref().ok_or_else(moved)?;
-    let partition = node.led(&image, topic, id.index).map_err(|_| moved())?.partition;
-    // The copy's range is read first, since the source's only moves up.
-    let cut = |end: i64| end.min(until.unwrap_or(end));
-    let copy = partition.log.log_start()..cut(partition.log.log_end());
-    let catalog = link.source.catalog(Some(&[topic.name.as_str()])).await?;
+/// Compares a partition that this broker leads, from an offset on.
+pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64) -> Result<Comparison, String> {
+    let Sides { mirrored, partition, is_compacted, copy, source } = Sides::of(node, link, id).await?;
+    let promoted_at = mirrored.promoted_at.get(&id.index).copied();
     let different = |difference, lag| Ok(Comparison { difference: Some(difference), lag, ..Comparison::default() });
-    let source = match origin(&catalog, topic.name.as_str(), mirrored) {
-        Ok(source) => source,
+    let (source, theirs) = match source {
+        Ok(Some(source)) => source,
+        // A partition that was added after the promotion has nothing to compare.
+        Ok(None) if !mirrored.state.is_copy() && promoted_at.is_none() => return Ok(Comparison::default()),
+        Ok(None) => return different("the source lacks this partition".to_owned(), 0),
         Err(err) => return different(err, 0),
     };
-    if source.partition(id.index).is_err() {
-        // A partition that was added after the promotion has nothing to compare.
-        let is_added = !mirrored.state.is_copy() && !mirrored.promoted_at.contains_key(&id.index);
-        return if is_added {
-            Ok(Comparison::default())
-        } else {
-            different("the source lacks this partition".to_owned(), 0)
-        };
-    }
-    let offset = |at| link.source.offset(source, id.index, at);
-    let (start, end) = join(offset(OffsetAt::Start), offset(OffsetAt::End)).await;
-    let (start, end) = (start?, cut(end?));
-    let promoted_at = mirrored.promoted_at.get(&id.index).copied();
-    if let Some(promoted_at) = promoted_at.filter(|at| end < cut(*at)) {
-        return different(format!("the source was truncated to offset {end} from {promoted_at}"), 0);
-    }
-    let rollback = mirrored
-        .rollback_producer
-        .filter(|_| until.is_none())
-        .map(|producer| CancelledRollback { producer, source_end: end });
-    if !mirrored.state.is_copy() && mirrored.state != TopicState::Reversing {
-        // Without its position, the promotion may have come before any offset.
-        let unseen = promoted_at.unwrap_or(0)..end.min(if rollback.is_some() { start } else { start.max(copy.start) });
-        if !unseen.is_empty() {
-            let (first, last) = (unseen.start, unseen.end - 1);
-            let what = "may be from after the promotion, and one side has deleted them";
-            return different(format!("the source's offsets {first} to {last} {what}"), 0);
-        }
-    }
-    // The comparer checks the source's later records by their producer.
-    let end = if rollback.is_some() { end.min(promoted_at.unwrap_or(0)) } else { end };
-    let lag = (end - copy.end.max(start)).max(0);
-    // A promoted topic has its own records and its own retention.
-    if topic.mirrored().is_some() && mirrored.promoted_at.is_empty() && (copy.end > end || copy.start > start) {
-        return different(format!("the copy has the offsets {copy:?}, and the source {:?}", start..end), lag);
-    }
-    if topic.mirrored().is_none() && end > copy.end {
-        let (first, last) = (promoted_at.unwrap_or(copy.end), end - 1);
-        return different(
-            format!("the topic is promoted, and the source's offsets {first} to {last} are missing"),
-            lag,
-        );
+    let rollback = mirrored.rollback_producer.map(|producer| CancelledRollback { producer, source_end: theirs.end });
+    // After a rollback, the comparer checks the source's later records by their producer.
+    let end = if rollback.is_some() { theirs.end.min(promoted_at.unwrap_or(0)) } else { theirs.end };
+    let lag = (end - copy.end.max(theirs.start)).max(0);
+    if let Err(difference) = check_offsets(&mirrored, promoted_at, &copy, &theirs) {
+        return different(difference, lag);
     }
 
-    let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
-    let from = from.max(start).max(copy.start.min(end));
-    let unfinished =
-        until.is_none().then(|| link.comparisons.lock().remove(&id)).flatten().filter(|comparer| comparer.at == from);
+    // A forced promotion may have let a few more batches in, so only a comparison finds the first missing offset.
+    let own_start = (mirrored.state == TopicState::Promoted && end > copy.end).then(|| promoted_at.unwrap_or(copy.end));
+    let from = from.max(theirs.start).max(copy.start.min(end)).max(own_start.unwrap_or(0));
+    let unfinished = link.comparisons.lock().remove(&id).filter(|comparer| comparer.at == from);
     let mut comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
     (comparer.promoted_at, comparer.rollback) = (promoted_at, rollback);
-    let mut comparer =
-        comparer.run(node, (&link.source, source), end.min(copy.end), Some(Instant::now() + STEP_TIME)).await?;
+    let deadline = Some(Instant::now() + STEP_TIME);
+    let mut comparer = comparer.run(node, (&link.source, &source), end.min(copy.end), deadline).await?;
     let result = Comparison { lag, ..std::mem::take(&mut comparer.result) };
-    if result.next.is_some() && until.is_none() {
+    if result.next.is_some() {
         let mut comparisons = link.comparisons.lock();
         if comparisons.len() >= MAX_COMPARED {
             comparisons.pop_first(); // some were abandoned
         }
         comparisons.insert(id, comparer);
+    } else if own_start.is_some() {
+        let (first, last) = (comparer.differs_at.unwrap_or(copy.end), end - 1);
+        return different(
+            format!("the topic is promoted, and the source's offsets {first} to {last} are missing"),
+            lag,
+        );
     }
     Ok(result)
+}
+
+/// Returns a difference that the offsets of both sides show.
+fn check_offsets(
+    mirrored: &MirroredTopic,
+    promoted_at: Option<i64>,
+    copy: &Range<i64>,
+    theirs: &Range<i64>,
+) -> Result<(), String> {
+    if let Some(promoted_at) = promoted_at.filter(|at| theirs.end < *at) {
+        return Err(format!("the source was truncated to offset {} from {promoted_at}", theirs.end));
+    }
+    if mirrored.state.is_copy() || mirrored.state == TopicState::Reversing {
+        let is_within = copy.end <= theirs.end && copy.start <= theirs.start;
+        return is_within
+            .then_some(())
+            .ok_or_else(|| format!("the copy has the offsets {copy:?}, and the source {theirs:?}"));
+    }
+    // A promoted topic has its own records and its own retention. Without its position, the promotion may have come before
+    // any offset.
+    let start = if mirrored.rollback_producer.is_some() { theirs.start } else { theirs.start.max(copy.start) };
+    let (first, last) = (promoted_at.unwrap_or(0), theirs.end.min(start) - 1);
+    let unseen = || {
+        format!("the source's offsets {first} to {last} may be from after the promotion, and one side has deleted them")
+    };
+    (last < first).then_some(()).ok_or_else(unseen)
 }

@@ -9,21 +9,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Committed, GroupListing, TopicPartition};
+use client::{Committed, GroupCommits, GroupListing, TopicPartition};
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
-use futures::{FutureExt, StreamExt, stream};
-use mirror_api::{MAX_COMPARED, Progress};
+use mirror_api::Progress;
 use model::{BrokerId, ErrorCode, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::calls::{Call, ask, has_same_history};
+use crate::calls::{Call, ask};
 use crate::link::Link;
 use crate::local_commits::{LocalCommit, LocalCommits};
-use crate::report;
 use crate::service::MirrorService;
 use crate::source::{explain, origin};
+use crate::{history, report};
 
 /// The maximum number of groups in one call to a coordinator.
 const GROUPS_PER_CALL: usize = 200;
@@ -126,25 +125,9 @@ pub(crate) async fn source_groups(link: &Link) -> Result<Vec<GroupListing>, Stri
 }
 
 /// Reads the offsets of groups at the source. Also returns an error for each group that can't be read.
-pub(crate) async fn read_commits(link: &Link, groups: &[String]) -> (BTreeMap<String, Commits>, Vec<String>) {
-    let (client, mut failures) = (&link.source.client, Vec::new());
-    let mut commits = match client.commits_of(groups, None).await {
-        Ok(commits) => commits,
-        Err(err) => return (BTreeMap::new(), vec![explain(err)]),
-    };
-    // A request for one group is retried, and has an error.
-    let missing: Vec<&String> = groups.iter().filter(|group| !commits.contains_key(*group)).collect();
-    for some in missing.chunks(GROUPS_PER_CALL) {
-        for (group, result) in some.iter().zip(join_all(some.iter().map(|it| client.committed_with_metadata(it))).await)
-        {
-            match result {
-                Ok(offsets) => drop(commits.insert((*group).clone(), offsets)),
-                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
-                Err(err) => failures.push(explain(err)),
-            }
-        }
-    }
-    (commits, failures)
+pub(crate) async fn read_commits(link: &Link, groups: &[String]) -> (GroupCommits, Vec<String>) {
+    let (commits, errors) = link.source.client.commits_of(groups, None).await;
+    (commits, errors.into_iter().map(explain).collect())
 }
 
 fn has_topics(image: &ClusterImage, link: &Link) -> bool {
@@ -228,7 +211,7 @@ pub(crate) async fn copy_here(
         }
     }
     let all_changes = || changed.iter().flat_map(|(_, changes)| changes);
-    let reports = copy_progress(service, link, all_changes()).await?;
+    let reports = copy_progress(service, link, all_changes(), &mut outcome.failures).await?;
     let is_beyond = |change: &Change| {
         reports.get(&change.id).is_some_and(|progress| progress.is_none_or(|it| change.source.offset > it.end))
     };
@@ -299,6 +282,7 @@ async fn copy_progress<'a>(
     service: &MirrorService,
     link: &Link,
     changes: impl Iterator<Item = &'a Change>,
+    failures: &mut Vec<String>,
 ) -> Result<BTreeMap<PartitionId, Option<Progress>>, String> {
     let mut changes: Vec<&Change> = changes.collect();
     if changes.is_empty() {
@@ -310,15 +294,19 @@ async fn copy_progress<'a>(
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
     let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
     let report = report::gather(service, link, Some(topics.into_iter().collect())).await;
-    let ids: BTreeSet<PartitionId> = changes.iter().map(|change| change.id).collect();
-    let checked = async |id| {
-        let progress = report.of(id).filter(|it| !it.is_writable)?;
-        let is_same =
-            !progress.is_unverified || has_same_history(service, link, id, progress.start..progress.end).await.ok()?;
-        is_same.then_some(progress)
-    };
-    let checks: Vec<_> = ids.into_iter().map(|id| checked(id).map(move |progress| (id, progress))).collect();
-    Ok(stream::iter(checks).buffer_unordered(MAX_COMPARED).collect().await)
+    let mut all: BTreeMap<_, _> =
+        changes.iter().map(|it| (it.id, report.of(it.id).filter(|it| !it.is_writable))).collect();
+    let to_store = changes
+        .iter()
+        .filter_map(|it| all[&it.id].filter(|copy| it.up_to(copy.end).is_some()).map(|copy| (it.id, copy)));
+    for (id, history) in history::of_copies(service, link, to_store.collect()).await {
+        if !history.as_ref().is_ok_and(|it| it.is_shared()) {
+            all.insert(id, None);
+        }
+        failures.extend(history.err().map(|err| format!("some offsets of groups are not copied: {err}")));
+    }
+    failures.dedup();
+    Ok(all)
 }
 
 impl Change {

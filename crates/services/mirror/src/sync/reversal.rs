@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use controller::MirrorChange;
-use mirror_api::{Progress, Stop, TopicState, TopicStatus};
+use mirror_api::{History, Progress, Stop, TopicState, TopicStatus};
 use model::TopicId;
 
 use super::commits::replace_all_commits;
 use crate::link::Link;
-use crate::report;
 use crate::service::MirrorService;
 use crate::source::explain;
+use crate::{history, report};
 
 /// Starts copying the topics that the source no longer copies from this cluster.
 ///
@@ -39,7 +39,8 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
         for (position, id) in topic.ids().enumerate() {
             let Some(Progress { start, end, .. }) = report.of(id) else { continue };
             let reason = match copy.partitions.get(position).map(|it| it.promoted_at) {
-                Some(Some(from)) if from < end => {
+                // A forced promotion may have let the last batches in after it has recorded its offset.
+                Some(Some(from)) if from < end && history::before(service, link, id, end).await? != History::Same => {
                     format!("the source was promoted without this cluster's offsets {from} to {}", end - 1)
                 }
                 Some(None) if start < end => "it is unknown which records the source had at its promotion".to_owned(),
@@ -55,8 +56,12 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
         change(MirrorChange::Stop(stops)).await?;
     }
     if !ready.is_empty() {
-        // The groups have moved to the source. After a failure, the status names those whose offsets differ.
-        replace_all_commits(service, link, &ready.iter().copied().collect()).await;
+        // The groups have moved to the source.
+        replace_all_commits(service, link, &ready.iter().copied().collect())
+            .await
+            .failures
+            .pop()
+            .map_or(Ok(()), Err)?;
         change(MirrorChange::Reversed(ready)).await?;
     }
     Ok(())

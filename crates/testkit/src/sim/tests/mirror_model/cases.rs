@@ -1,18 +1,22 @@
-//! Forced promotions whose timing matters.
+//! Cases that the seeds rarely reach.
 
 use std::time::Duration;
 
 use client::Client;
-use mirror_api::Flag;
+use mirror_api::{Flag, PartitionStatus, Request, Response};
 use tokio::time::sleep;
 
-use super::Operator;
 use super::commands::Command;
 use super::side::TOPIC;
+use super::{MIRROR, Operator, SETTLE_TIME, create};
 use crate::sim::fleet::address;
 use crate::sim::run::in_simulated_time;
 
 impl Operator {
+    async fn first_partition(&self) -> PartitionStatus {
+        self.local.client.mirrors(None).await.unwrap().remove(0).topics.remove(0).partitions.remove(0)
+    }
+
     /// Writes a record here, rolls the topic back, and returns the source's records.
     async fn roll_back_with(&self, id: u32, flags: &[Flag]) -> Vec<u32> {
         while !self.local.write(0, id).await {}
@@ -26,7 +30,7 @@ fn a_rollback_writes_only_new_records_although_a_leader_was_frozen_during_the_pr
     in_simulated_time(1, async {
         let mut operator = Operator::start(1, 3).await;
         assert!(operator.source.write(0, 1).await);
-        sleep(super::SETTLE_TIME).await;
+        sleep(SETTLE_TIME).await;
         let leader = operator.local.client.topic(TOPIC).await.unwrap().partitions[0].leader.unwrap();
         let fleet = operator.local.context.fleet.clone();
         let other = address(leader.0 % 3 + 1).parse().unwrap();
@@ -58,11 +62,77 @@ fn a_rollback_does_not_write_batches_again_that_were_copied_during_the_promotion
             () = promote => {}
             () = write => {}
         }
-        sleep(super::SETTLE_TIME).await;
-        let status = operator.local.client.mirrors(None).await.unwrap().remove(0).topics.remove(0).partitions.remove(0);
+        sleep(SETTLE_TIME).await;
+        let status = operator.first_partition().await;
         assert!(status.promoted_at.unwrap() < status.progress.unwrap().end, "no batch was in flight");
         let expected: Vec<u32> =
             operator.source.logs().await.remove(0).records.into_values().chain([1 << 20]).collect();
         assert_eq!(operator.roll_back_with(1 << 20, &[Flag::Force]).await, expected);
+    });
+}
+
+#[test]
+fn a_batch_that_was_copied_during_the_promotion_is_missing_neither_for_verify_nor_for_a_reversal() {
+    let is_in_flight = |(delay_ms, reverses): (u64, bool)| {
+        in_simulated_time(1, async {
+            let operator = Operator::start(1, 1).await;
+            sleep(SETTLE_TIME).await;
+            operator.local.context.fleet.nodes()[0].set_sync_time(Duration::from_millis(100));
+            let write = async {
+                sleep(Duration::from_millis(delay_ms)).await;
+                assert!(operator.source.write(0, 1).await);
+            };
+            tokio::join!(write, operator.run(Command::Promote, &[Flag::Force], false)).1.unwrap();
+            let status = operator.first_partition().await;
+            super::trace(&(delay_ms, &status));
+            if status.promoted_at == Some(status.progress.unwrap().end) {
+                return false;
+            }
+            if reverses {
+                operator.source.client.mirror(&create(&operator.local, true)).await.unwrap();
+                assert!(operator.local.write(0, 2).await);
+                sleep(SETTLE_TIME).await;
+                assert!(operator.source.logs().await[0].records.values().eq(&[1, 2]));
+            } else {
+                assert!(operator.source.write(0, 2).await);
+                let verify = Request::Verify {
+                    name: MIRROR.into(),
+                    topic: TOPIC.into(),
+                    partition: 0,
+                    from: 0,
+                    more: Vec::new(),
+                };
+                let Ok(Response::Compared(result)) = operator.local.client.mirror(&verify).await else { panic!() };
+                assert!(result.difference.unwrap().contains("offsets 1 to 1 are missing"));
+            }
+            true
+        })
+    };
+    let delay_ms =
+        (0..2_000).step_by(50).find(|delay_ms| is_in_flight((*delay_ms, false))).expect("no batch was in flight");
+    assert!(is_in_flight((delay_ms, true)));
+}
+
+#[test]
+fn an_empty_copy_does_not_continue_a_source_that_has_its_deleted_offsets_again() {
+    in_simulated_time(1, async {
+        let mut operator = Operator::start(1, 1).await;
+        operator.back_up_or_restore().await;
+        assert!(operator.source.write(0, 1).await);
+        sleep(SETTLE_TIME).await;
+        let client = &operator.source.client;
+        client.delete_records(&client.topic(TOPIC).await.unwrap(), &[(0, 1)].into()).await.unwrap();
+        sleep(SETTLE_TIME).await;
+        operator.local.client.mirror(&Request::Pause { name: MIRROR.into(), topics: Vec::new() }).await.unwrap();
+        operator.back_up_or_restore().await;
+        assert!(operator.source.write(0, 2).await && operator.source.write(0, 4).await);
+        let resume = Request::Resume { name: MIRROR.into(), topics: Vec::new(), accept_loss: false };
+        operator.local.client.mirror(&resume).await.unwrap();
+        sleep(SETTLE_TIME).await;
+        let problems = operator.local.client.mirrors(None).await.unwrap().remove(0).problems;
+        assert!(problems.concat().contains("records before offset 1 that the copy lacks"), "{problems:?}");
+        operator.run(Command::Resync, &[], false).await.unwrap();
+        sleep(SETTLE_TIME).await;
+        assert!(operator.local.logs().await[0].records.values().eq(&[2, 4]));
     });
 }

@@ -21,7 +21,7 @@ pub(super) enum Command {
 
 /// A fault that is injected during a command.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fault {
+pub(super) enum Fault {
     Interrupt,
     Kill { at_source: bool },
     Freeze,
@@ -33,7 +33,7 @@ impl Operator {
     pub(super) async fn command(&mut self) {
         let (name, topics) = (MIRROR.to_owned(), if self.rng.one_in(2) { vec![TOPIC.to_owned()] } else { Vec::new() });
         let usual = if self.state.is_some_and(TopicState::is_copy) { Command::Promote } else { Command::Rollback };
-        let request = match self.rng.index(20) {
+        let request = match self.rng.index(21) {
             0..9 => return self.follow_advice(usual).await,
             9 => return self.follow_advice(Command::Promote).await,
             10 => return self.follow_advice(Command::Rollback).await,
@@ -42,6 +42,7 @@ impl Operator {
                 self.inspect().await;
                 return;
             }
+            20 if self.state != Some(TopicState::Promoted) => return self.delete().await,
             16 => Request::Pause { name, topics },
             17 => Request::Alter { name, source: None, options: options(Some(self.rng.within(1 << 20..2 << 20))) },
             _ => Request::Resume { name, topics, accept_loss: self.rng.one_in(2) },
@@ -50,7 +51,7 @@ impl Operator {
     }
 
     /// Runs a command, and usually repeats it with one of the flags that its error names.
-    async fn follow_advice(&mut self, command: Command) {
+    pub(super) async fn follow_advice(&mut self, command: Command) {
         let mut flags: Vec<Flag> = Flag::ALL.into_iter().filter(|_| self.rng.one_in(4)).collect();
         loop {
             let at_source = self.rng.one_in(2);
@@ -72,7 +73,12 @@ impl Operator {
     }
 
     /// Makes a dry run and a real one, as the command line does, and checks their effects.
-    async fn checked(&mut self, command: Command, flags: &[Flag], fault: Option<Fault>) -> Result<(), String> {
+    pub(super) async fn checked(
+        &mut self,
+        command: Command,
+        flags: &[Flag],
+        fault: Option<Fault>,
+    ) -> Result<(), String> {
         self.look().await;
         let (before, was_copy) = (self.view.clone(), self.state.is_none_or(TopicState::is_copy));
         let planned = self.run(command, flags, true).await;
@@ -143,18 +149,15 @@ impl Operator {
         }
         // Compaction may add a risk at any time.
         let has_new_risk = self.model.is_compacted && result.as_ref().is_err_and(|error| error.contains("or add --"));
-        if command != Command::Promote && fault.is_none() && !has_new_risk {
+        let waits = command == Command::Rollback && matches!(self.transaction, Some((_, false)));
+        if command != Command::Promote && fault.is_none() && !has_new_risk && !waits {
             assert!(result.is_ok(), "only the dry run has passed: {result:?}");
         }
-        match command {
-            Command::Rollback if result.is_ok() && !was_copy => {
-                if fault != Some(Fault::Deletion) {
-                    self.model.check_moved(&before, &self.view, flags);
-                }
-                assert!(fault.is_some() || self.model.is_compacted || ran == plan, "{plan:?} was planned, not {ran:?}");
+        if command == Command::Rollback && result.is_ok() && !was_copy {
+            if fault != Some(Fault::Deletion) {
+                self.model.check_moved(&before, &self.view, flags);
             }
-            Command::Resync if result.is_ok() => self.model.has_diverged = false,
-            _ => {}
+            assert!(fault.is_some() || self.model.is_compacted || ran == plan, "{plan:?} was planned, not {ran:?}");
         }
         self.count(command, if result.is_ok() { "done" } else { "failed" });
         for risk in plan.iter().flat_map(|plan| &plan.risks) {
@@ -163,7 +166,7 @@ impl Operator {
         result.map(drop)
     }
 
-    fn count(&mut self, command: impl std::fmt::Debug, outcome: &str) {
+    pub(super) fn count(&mut self, command: impl std::fmt::Debug, outcome: &str) {
         *self.counts.entry(format!("{command:?} {outcome}").to_lowercase().replace('"', "")).or_default() += 1;
     }
 
@@ -198,7 +201,7 @@ impl Operator {
     }
 
     /// Runs `status` and `verify`, and checks what a success of each one claims. Returns true if both report an equal copy.
-    async fn inspect(&mut self) -> bool {
+    pub(super) async fn inspect(&mut self) -> bool {
         sleep(SETTLE_TIME).await;
         self.look().await;
         let request = Request::Status { name: Some(MIRROR.into()), checks_source: true };
@@ -231,19 +234,5 @@ impl Operator {
         }
         self.count("verify", if is_equal { "done" } else { "failed" });
         is_following && is_equal
-    }
-
-    /// Checks that no state is a dead end: with all flags, the topic becomes an equal copy again.
-    pub(super) async fn return_to_source(&mut self) {
-        if self.transaction.is_some() {
-            self.transact().await;
-        }
-        self.set("max.message.bytes", None).await;
-        let resume = Request::Resume { name: MIRROR.into(), topics: Vec::new(), accept_loss: true };
-        self.local.client.mirror(&resume).await.unwrap();
-        if self.checked(Command::Rollback, &Flag::ALL, None).await.is_err() || !self.inspect().await {
-            self.checked(Command::Resync, &Flag::ALL, None).await.unwrap();
-            assert!(self.inspect().await, "a resync gives no equal copy");
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! A seeded operator promotes, rolls back and resyncs a topic, with and without flags, and follows the advice of refusals.
+//! A seeded operator runs all commands of a mirror, with and without flags, and follows the advice of refusals.
 //! Meanwhile both sides get records and commits, and the source deletes, compacts, grows, changes its settings, and is
 //! restored. `rules` has the checks.
 //!
@@ -6,24 +6,26 @@
 
 mod cases;
 mod commands;
+mod endings;
 mod rules;
 mod side;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::panic::catch_unwind;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use client::{NewTopic, Resource, SettingChange};
 use disk::SimDisk;
 use mirror_api::{MirrorOptions, Request, Source, TopicState};
+use model::{BoxFuture, Dialer, HostPort, Stream};
 use tokio::time::sleep;
 use wire::messages::EndTxnRequest;
 
-use super::operator::{cluster, cluster_with};
+use super::operator::cluster_with;
 use crate::sim::fault::Down;
-use crate::sim::fleet::Clients;
+use crate::sim::fleet::{Clients, Fleet};
 use crate::sim::rng::Rng;
 use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::tampering::Tampering;
@@ -47,9 +49,26 @@ struct Operator {
     view: View,
     /// The topic's state at the time of the view.
     state: Option<TopicState>,
-    transaction: Option<EndTxnRequest>,
+    /// The open transaction, and whether it is at the source.
+    transaction: Option<(EndTxnRequest, bool)>,
     backup: Option<SimDisk>,
     counts: Counts,
+}
+
+/// The network to a cluster that may not exist yet.
+#[derive(Debug, Default)]
+struct OtherCluster(OnceLock<Weak<Fleet>>);
+
+impl Dialer for OtherCluster {
+    fn dial(&self, to: &HostPort) -> BoxFuture<std::io::Result<Box<dyn Stream>>> {
+        Clients(self.0.get().and_then(Weak::upgrade).unwrap()).dial(to)
+    }
+}
+
+/// Returns the request for a mirror of a cluster.
+fn create(source: &Side, reverse: bool) -> Request {
+    let source = Source { bootstrap: source.context.fleet.addresses().join(","), ..Source::default() };
+    Request::Create { name: MIRROR.into(), source, options: options(None), reverse, dry_run: false }
 }
 
 fn trace(what: &dyn std::fmt::Debug) {
@@ -67,10 +86,14 @@ impl Operator {
         let mut rng = Rng::new(seed);
         let settings =
             ["offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=2000"];
-        let source = Side::new(cluster(rng.next(), 1, &settings).await);
-        let dialer = Arc::new(Clients(source.context.fleet.clone()));
-        let tampering = Tampering { source_dialer: Some(dialer), ..Tampering::default() };
-        let local = Side::new(cluster_with(rng.next(), brokers, &settings, &tampering).await);
+        let mut start = async |brokers| {
+            let other = Arc::new(OtherCluster::default());
+            let tampering = Tampering { source_dialer: Some(other.clone()), ..Tampering::default() };
+            (Side::new(cluster_with(rng.next(), brokers, &settings, &tampering).await), other)
+        };
+        let ((source, to_local), (local, to_source)) = (start(1).await, start(brokers).await);
+        to_local.0.set(Arc::downgrade(&local.context.fleet)).unwrap();
+        to_source.0.set(Arc::downgrade(&source.context.fleet)).unwrap();
         let model = Model::new(seed.is_multiple_of(5));
         let compacted = [("cleanup.policy", "compact,delete"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0")];
         let settings =
@@ -78,15 +101,7 @@ impl Operator {
         let topic =
             NewTopic { name: TOPIC.into(), partitions: Some(1), settings: settings.collect(), ..NewTopic::default() };
         source.client.create_topic(&topic).await.unwrap();
-        let bootstrap = Source { bootstrap: source.context.fleet.addresses().join(","), ..Source::default() };
-        let create = Request::Create {
-            name: MIRROR.into(),
-            source: bootstrap,
-            options: options(None),
-            reverse: false,
-            dry_run: false,
-        };
-        local.client.mirror(&create).await.unwrap();
+        local.client.mirror(&create(&source, false)).await.unwrap();
         let (view, state, transaction, backup, counts) = Default::default();
         Operator { rng, source, local, model, view, state, transaction, backup, counts }
     }
@@ -115,7 +130,7 @@ impl Operator {
                 self.consume(at_source || group == "stays", group).await;
             }
             18 => self.reset().await,
-            19 | 20 => self.transact().await,
+            19 | 20 => self.transact(at_source || !is_promoted || self.local.context.fleet.nodes().len() > 1).await,
             21 | 22 => {
                 let at_source = !is_promoted || !self.rng.one_in(3);
                 self.delete_records(at_source).await;
@@ -158,13 +173,10 @@ impl Operator {
         self.look().await;
         let Some(log) = self.logs(at_source).get(index as usize).cloned() else { return };
         let from = committed.get(&index).map_or(log.offsets.start, |offset| log.offsets.start.max(*offset));
-        let (mut records, hides_divergence) = (log.records.range(from..), self.model.hides_divergence());
+        let mut records = log.records.range(from..);
         let read = self.model.read.entry(group).or_default();
         read.extend(records.by_ref().take(count).map(|(_, id)| *id));
         read.extend(if at_source { &self.model.deleted_at_source } else { &self.model.deleted_here });
-        if !at_source && hides_divergence {
-            read.extend(log.records.range(..from).map(|(_, id)| *id));
-        }
         let next = records.next().map_or(log.offsets.end.max(from), |(offset, _)| *offset);
         trace(&("consume", at_source, group, index, from..next));
         client.commit(group, &[((TOPIC.to_owned(), index), next)].into()).await.unwrap();
@@ -181,14 +193,18 @@ impl Operator {
         self.source.client.commit("stays", &[((TOPIC.to_owned(), 0), to)].into()).await.unwrap();
     }
 
-    async fn transact(&mut self) {
-        trace(&("transact", &self.transaction));
+    /// Ends the open transaction, or begins one.
+    async fn transact(&mut self, at_source: bool) {
+        trace(&("transact", at_source, &self.transaction));
         match self.transaction.take() {
-            Some(end) => self.source.end_transaction(&end.with_committed(!self.rng.one_in(3))).await,
+            Some((end, at_source)) => {
+                let end = end.with_committed(!self.rng.one_in(3));
+                self.side(at_source).end_transaction(&end).await;
+            }
             None => {
                 let id = self.model.sent.len() as Id + 1;
-                self.model.sent.insert(id, (0, true));
-                self.transaction = Some(self.source.begin_transaction(id).await);
+                self.model.sent.insert(id, (0, at_source));
+                self.transaction = Some((self.side(at_source).begin_transaction(id).await, at_source));
             }
         }
     }
@@ -199,7 +215,6 @@ impl Operator {
         let log = self.logs(at_source)[index as usize].clone();
         let before =
             self.rng.within(log.offsets.start as u64..log.offsets.end.max(log.offsets.start) as u64 + 1) as i64;
-        self.model.has_deleted |= before > log.offsets.start;
         let deleted = if at_source { &mut self.model.deleted_at_source } else { &mut self.model.deleted_here };
         deleted.extend(log.records.range(..before).map(|(_, id)| *id));
         trace(&("delete", at_source, index, before));
@@ -252,7 +267,7 @@ fn play(seed: u64) -> Counts {
         for _ in 0..STEPS {
             operator.step().await;
         }
-        operator.return_to_source().await;
+        operator.finish().await;
         operator.counts
     })
 }
@@ -274,6 +289,8 @@ fn no_operator_loses_or_doubles_records_or_lets_a_group_skip_them_without_accept
     assert_eq!(failed, [0; 0], "seeds that have failed");
     assert!(
         seeds.count() == 1
-            || ["rollback done", "resync done", "verify done"].iter().all(|what| counts.contains_key(*what))
+            || ["rollback", "resync", "verify", "reverse", "delete"]
+                .iter()
+                .all(|it| counts.contains_key(&format!("{it} done")))
     );
 }

@@ -23,14 +23,13 @@ pub(super) struct Model {
     /// The records that retention has deleted on each side.
     pub(super) deleted_at_source: BTreeSet<Id>,
     pub(super) deleted_here: BTreeSet<Id>,
-    pub(super) has_deleted: bool,
     /// The records that the source has had since it was last restored, and that this cluster never had.
     pub(super) foreign: BTreeSet<Id>,
     copied: BTreeSet<Id>,
     /// The last record that the source may have twice, since the operator has accepted that.
     pub(super) doubled_up_to: Id,
-    /// True from a restore of the source until the next resync. An offset then means other records on each side.
-    pub(super) has_diverged: bool,
+    /// True once the source is told to follow this cluster.
+    pub(super) is_reversed: bool,
 }
 
 fn ids(logs: &[Log]) -> BTreeSet<Id> {
@@ -44,7 +43,6 @@ impl Model {
 
     /// Notes that the source is back at an older state, with the offsets that its groups had then.
     pub(super) fn restored(&mut self, source: &[Log]) {
-        self.has_diverged = true;
         self.foreign.clear();
         self.give_up_passed(source);
     }
@@ -67,11 +65,6 @@ impl Model {
     pub(super) fn check_stored(&self, acknowledged: &[Id], view: &View) {
         let kept = &ids(&view.source) | &ids(&view.local);
         acknowledged.iter().for_each(|id| assert!(kept.contains(id) || self.is_replaced(*id), "record {id} is lost"));
-    }
-
-    /// Returns true if the two sides may have other records, and no batch is left that shows it.
-    pub(super) fn hides_divergence(&self) -> bool {
-        self.has_diverged && (self.is_compacted || self.has_deleted)
     }
 
     /// Returns true if compaction may have removed a record. A rollback puts this cluster's records last.
@@ -97,9 +90,8 @@ impl Model {
                 assert!(seen.insert(id), "record {id} is doubled");
             }
             // The copy of a reset takes a moment, and a promoted topic never gets it.
-            let groups =
-                log.commits.iter().filter(|(group, _)| is_source || (**group != "stays" && !self.hides_divergence()));
-            for (group, offset) in groups {
+            let is_original = is_source && !self.is_reversed;
+            for (group, offset) in log.commits.iter().filter(|(group, _)| is_original || **group != "stays") {
                 for (at, id) in log.records.range(..offset).filter(|(_, id)| !self.is_replaced(**id)) {
                     let has_read = self.read.get(group).is_some_and(|read| read.contains(id));
                     assert!(has_read, "{group} skips record {id} at offset {at}; at the source: {is_source}");
@@ -137,6 +129,22 @@ impl Model {
                 }
             }
         }
+    }
+
+    /// Checks that one side has lost no records, except by the retention of this cluster.
+    pub(super) fn check_retained(&self, before: &[Log], after: &[Log]) {
+        let mut lost = &ids(before) - &ids(after);
+        lost.retain(|id| !self.is_replaced(*id) && !self.deleted_here.contains(id));
+        assert!(lost.is_empty(), "the records {lost:?} are lost");
+    }
+
+    /// Checks that a former source is an equal copy, except for the records that it had deleted itself.
+    pub(super) fn check_continued(&self, view: &View) {
+        let mut view = view.clone();
+        for (ours, theirs) in view.local.iter_mut().zip(&view.source) {
+            ours.records = ours.records.split_off(&theirs.offsets.start);
+        }
+        self.check_equal(&view);
     }
 
     /// Checks that a promoted topic has had all records of the source.
