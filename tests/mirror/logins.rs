@@ -1,7 +1,7 @@
 //! Sources that need tokens, logins that expire, and old message formats, with Apache Kafka.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::iter::{once, repeat};
+use std::iter::repeat;
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant, SystemTime};
@@ -55,11 +55,12 @@ fn old_message() -> Vec<u8> {
 }
 
 #[test]
-fn a_limit_on_logins_is_retried_and_a_rejected_token_has_the_sources_reason() {
+fn a_limit_on_logins_is_retried_and_a_rejected_token_has_the_sources_reason_unless_that_quotes_it() {
     let (listener, (url, _issued)) = (TcpListener::bind("127.0.0.1:0").unwrap(), token_server());
     let (address, (sent, logins)) = (listener.local_addr().unwrap(), channel());
     std::thread::spawn(move || {
-        for (stream, reason) in listener.incoming().zip(once("[1]: Too many connects").chain(repeat("Access denied"))) {
+        let reasons = ["[1]: Too many connects", "Access denied"].into_iter().chain(repeat("Invalid: MESSAGE"));
+        for (stream, reason) in listener.incoming().zip(reasons) {
             reject_login(stream.unwrap(), reason, &sent).ok();
         }
     });
@@ -75,10 +76,12 @@ fn a_limit_on_logins_is_retried_and_a_rejected_token_has_the_sources_reason() {
     let create = format!("mirror create old --source-config {} --topics orders", path.display());
     assert_fails(command(&broker.address(), &create), "the source rejects the login: Access denied");
     assert!(logins.recv().unwrap().ends_with(b"\x01pool=p\x01cluster=a\x01zone=b\x01\x01"));
+    let error = assert_fails(command(&broker.address(), &create), "the source rejects the login");
+    assert!(!error.contains("Bearer"), "{error}");
 }
 
-/// Answers a client up to its first SASL message, which goes to `sent`.
-fn reject_login(mut stream: TcpStream, reason: &'static str, sent: &Sender<Bytes>) -> std::io::Result<()> {
+/// Answers a client up to its first SASL message, which goes to `sent`, and replaces MESSAGE in `reason`.
+fn reject_login(mut stream: TcpStream, reason: &str, sent: &Sender<Bytes>) -> std::io::Result<()> {
     loop {
         let Ok(Incoming::Request(header, body)) = wire::parse_request(read_frame(&mut stream)?.slice(4..)) else {
             panic!()
@@ -92,7 +95,9 @@ fn reject_login(mut stream: TcpStream, reason: &'static str, sent: &Sender<Bytes
             }
             ApiKey::SaslHandshake => wire::encode_response(version, id, SaslHandshakeResponse::default()),
             _ => {
-                sent.send(wire::decode::<SaslAuthenticateRequest>(version, body).unwrap().auth_bytes).ok();
+                let message = wire::decode::<SaslAuthenticateRequest>(version, body).unwrap().auth_bytes;
+                let reason = reason.replace("MESSAGE", &String::from_utf8_lossy(&message));
+                sent.send(message).ok();
                 let rejection =
                     SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
                 wire::encode_response(version, id, rejection.with_error_message(Some(reason.into())))

@@ -114,7 +114,21 @@ impl Limits {
 
 #[cfg(test)]
 mod tests {
+    use record::{BatchBuilder, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+
+    use super::super::batches::Batches;
     use super::*;
+
+    #[test]
+    fn the_limit_for_decompressed_records_applies_only_to_compressed_ones() {
+        let limits = Limits::parse(&[("max.decompressed.message.bytes", "100")].into());
+        let batch = BatchBuilder::new().record(0, None, Some(&[0; 101])).build().unwrap();
+        let records = Records::of(&BatchView::new(&batch).unwrap(), MAX_DECOMPRESSED_BATCH_BYTES).unwrap();
+        let record = records.iter().next().unwrap().unwrap();
+        let push = |compression| Batches::new(&limits).push(&record, compression);
+        assert_eq!(push(Compression::None), Ok(()));
+        assert!(push(Compression::Zstd).unwrap_err().contains("raise max.decompressed.message.bytes"));
+    }
 
     #[test]
     fn unreadable_settings_of_either_side_fail_the_check() {

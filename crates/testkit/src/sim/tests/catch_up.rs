@@ -8,7 +8,6 @@ use std::time::Duration;
 use disk::Disk;
 use futures::future::join_all;
 use model::ErrorCode;
-use shard::JournalLimit;
 use tokio::time::{Instant, sleep};
 
 use super::operator::{cluster, create, metadata, set, status, until};
@@ -162,8 +161,10 @@ fn a_follower_without_checkpoints_bounds_its_journal_also_if_the_majority_needs_
 fn a_follower_waits_only_once_for_a_checkpoint_that_hangs() {
     in_simulated_time(1, async {
         let context = cluster(1, 1, &[]).await;
-        let limit = JournalLimit::new(context.fleet.nodes()[0].broker().unwrap().journal.clone(), 1 << 30);
-        let _all_room = limit.wait_for_room(1 << 30).await;
+        let node = &context.fleet.nodes()[0];
+        node.stall_disk();
+        let limit = node.broker().unwrap().journal_limit.clone();
+        let _all_room = limit.wait_for_room(1 << 40).await;
         let waited_s = async || {
             let began = Instant::now();
             limit.wait_for_room(1).await;
