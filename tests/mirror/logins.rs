@@ -76,7 +76,7 @@ fn a_limit_on_logins_is_retried_and_a_rejected_token_has_the_sources_reason_unle
     let create = format!("mirror create old --source-config {} --topics orders", path.display());
     assert_fails(command(&broker.address(), &create), "the source rejects the login: Access denied");
     assert!(logins.recv().unwrap().ends_with(b"\x01pool=p\x01cluster=a\x01zone=b\x01\x01"));
-    let error = assert_fails(command(&broker.address(), &create), "the source rejects the login");
+    let error = assert_fails(command(&broker.address(), &create), "the source rejects the credentials");
     assert!(!error.contains("Bearer"), "{error}");
 }
 
