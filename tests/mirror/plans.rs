@@ -1,6 +1,8 @@
 //! The plans of promotions, rollbacks and resyncs after an emergency, with groups on both sides. A seeded model in the
 //! simulation tries their combinations.
 
+use std::time::Duration;
+
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::Producer;
 use support::LIMIT;
@@ -147,9 +149,10 @@ fn a_group_that_reads_another_topic_here_keeps_its_offset() {
 fn a_consumer_that_starts_during_a_new_copy_waits_for_its_offset() {
     let (source, target) = start();
     let (source, target) = (&source.address(), &target.address());
+    write(source, "orders", &[&*"x".repeat(5000); 30]);
     promote(target, "orders");
-    write(target, "orders", &[&*"x".repeat(500); 100]);
-    consume(target, 104);
+    write(target, "orders", &["new"]);
+    consume(target, 35);
     tidelog(target, "mirror alter old --rate-limit 1kB");
     tidelog(target, ROLLBACK);
     write(source, "orders", &["next"]);
@@ -160,6 +163,7 @@ fn a_consumer_that_starts_during_a_new_copy_waits_for_its_offset() {
         assert!(consumer.poll(LIMIT / 1000).is_none());
         (consumer.assignment().unwrap().count() == 1).then_some(()).ok_or("no assignment".to_owned())
     });
+    assert!(consumer.committed(Duration::from_secs(2)).is_err(), "the consumer has got an offset");
     tidelog(target, "mirror alter old --rate-limit 0");
     assert_eq!(text(&read_messages(&consumer, 1)[0]), "next");
 }
