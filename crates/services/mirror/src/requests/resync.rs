@@ -45,14 +45,14 @@ pub(super) async fn resync(
     check_source(service, link, &catalog).await?;
     // A consumer may already wait for a topic that does not exist here. It has no position to keep.
     let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
-    if !force || is_dry_run || accepts.is_some() {
-        let readers = if force {
-            readers::groups_of(service, link, &existing).await?
-        } else {
-            readers::require_stopped(service, link, &existing).await?
+    let stopped = if force { None } else { Some(readers::require_stopped(service, link, &existing).await?) };
+    if is_dry_run || accepts.is_some() {
+        let readers = match stopped {
+            Some(readers) => readers,
+            None => readers::groups_of(service, link, &existing).await?,
         };
         let mut plans = Vec::new();
-        for name in names.iter().filter(|_| is_dry_run || accepts.is_some()) {
+        for name in &names {
             plans.push(resync_plan::plan(service, link, image.topic(name), &catalog.topics[*name], &readers).await?);
         }
         if is_dry_run {

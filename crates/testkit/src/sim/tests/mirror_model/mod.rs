@@ -174,9 +174,10 @@ impl Operator {
         let Some(log) = self.logs(at_source).get(index as usize).cloned() else { return };
         let from = committed.get(&index).map_or(log.offsets.start, |offset| log.offsets.start.max(*offset));
         let mut records = log.records.range(from..);
+        let deleted = self.model.deleted(at_source, &self.view);
         let read = self.model.read.entry(group).or_default();
         read.extend(records.by_ref().take(count).map(|(_, id)| *id));
-        read.extend(if at_source { &self.model.deleted_at_source } else { &self.model.deleted_here });
+        read.extend(deleted);
         let next = records.next().map_or(log.offsets.end.max(from), |(offset, _)| *offset);
         trace(&("consume", at_source, group, index, from..next));
         client.commit(group, &[((TOPIC.to_owned(), index), next)].into()).await.unwrap();

@@ -56,6 +56,14 @@ impl Model {
         }
     }
 
+    /// Returns the records that one side has deleted. A copy follows the source's deletions.
+    pub(super) fn deleted(&self, at_source: bool, view: &View) -> BTreeSet<Id> {
+        if at_source {
+            return self.deleted_at_source.clone();
+        }
+        &self.deleted_here | &(&self.deleted_at_source - &ids(&view.local))
+    }
+
     /// Notes that no group needs to read the records that the source has deleted.
     pub(super) fn give_up_deleted(&mut self) {
         GROUPS.iter().for_each(|group| self.read.entry(group).or_default().extend(&self.deleted_at_source));
