@@ -70,6 +70,24 @@ fn transactions_keep_their_outcomes_if_their_markers_are_removed_before_they_are
 }
 
 #[test]
+fn a_group_does_not_pass_a_record_whose_replacement_was_not_copied() {
+    let (source, target) = start("86400000");
+    let (source, target) = (&source.address(), &target.address());
+    let consume =
+        |address, count| tidelog(address, &format!("consume table --group g --from-beginning --count {count}"));
+    write(source, "table", &["read", "replaced"]);
+    consume(source, 1);
+    mirror(target, source, "table");
+    wait_for_output(target, "group describe g", "table\t0\t1\t2\t");
+    tidelog(target, "mirror pause old");
+    send(&producer(source, &[]), "table", "replaced", "newer");
+    compact(source);
+    assert_eq!(consume(source, 1), "newer\n");
+    tidelog(target, "mirror promote old --all --force");
+    assert_eq!(consume(target, 1), "replaced\n");
+}
+
+#[test]
 fn a_copy_that_may_have_missed_a_tombstone_stops() {
     let (source, target) = start("1");
     let (source, target) = (&source.address(), &target.address());

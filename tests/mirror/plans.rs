@@ -58,11 +58,27 @@ fn a_paused_copy_takes_no_offsets_and_no_promotion_from_a_source_that_was_restor
     write(source, "orders", &["other"]);
     assert_eq!(consume(source, 1), "other\n");
     let planned = command(target, "mirror promote old --all --force --dry-run").finish();
-    assert!(planned.stderr.contains("orders-0: the source has other records before offset 5"), "{planned:?}");
+    assert!(planned.stderr.contains("orders-0: the source has fewer or other records before offset 5"), "{planned:?}");
     tidelog(target, "mirror resume old");
     assert_fails(command(target, "mirror promote old --all --quiet-period 0s"), "orders-0 has stopped");
     tidelog(target, "mirror promote old --all --force");
     assert_eq!(consume(target, 1), "lost\n");
+}
+
+#[test]
+fn the_dry_run_of_a_promotion_copies_no_offsets() {
+    let (mut broker, target) = start();
+    let (source, target) = (&broker.address(), &target.address());
+    consume(source, 1);
+    wait_for_output(target, "group describe g", "orders\t0\t1\t4\t");
+    tidelog(target, "mirror pause old");
+    write(source, "orders", &["4"]);
+    consume(source, 4);
+    let planned = command(target, "mirror promote old --all --force --dry-run").finish();
+    assert!(planned.stderr.contains("g has offset 5 at the source, and continues here at the end, 4"), "{planned:?}");
+    broker.stop().unwrap();
+    tidelog(target, "mirror promote old --all --force");
+    assert_eq!(consume(target, 1), "1\n");
 }
 
 #[test]

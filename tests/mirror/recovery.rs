@@ -61,6 +61,7 @@ fn a_forced_promotion_names_what_may_be_missing_and_the_old_primary_can_become_t
     wait_for_problem(a, "behind-0 has stopped: the source was promoted without this cluster's offsets 1 to 1");
     wait_for_output(a, "mirror status old", "complete\tcopying\t1\t100\t0\t");
     assert_eq!(values(a, "complete"), ["copied", "at b", "more"]);
+    assert_fails(command(a, "mirror resume old"), "nothing was resumed, since behind-0 has stopped");
     assert_eq!(values(a, "behind"), ["copied", "lost"]);
     assert_fails(command(a, "mirror verify old"), "behind-0: it has stopped");
 }

@@ -259,7 +259,11 @@ fn share_consumers_queues_and_offsets_in_open_transactions_are_readers_too() {
     consumer.terminate(LIMIT).unwrap();
 
     let dry_run = || command(target, &format!("{ROLLBACK} --dry-run")).finish().stderr;
-    eventually(|| Some(dry_run()).filter(|it| !it.contains("share group shared in orders")).map_or(Ok(()), Err));
+    let refusal = "the share group shared loses its progress in orders";
+    eventually(|| Some(dry_run()).filter(|it| !it.contains(refusal)).map_or(Ok(()), Err));
+    assert_fails(command(target, ROLLBACK), refusal);
+    assert_fails(command(target, "mirror resync old --topic orders --force"), refusal);
+    tidelog(target, "group delete shared --yes");
 
     tidelog(target, "queue create work --topic orders");
     assert_fails(command(target, ROLLBACK), "the queue work would deliver all records of orders again");

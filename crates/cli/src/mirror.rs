@@ -169,7 +169,10 @@ impl Resync {
             accepts: Some(accepts.clone()),
         };
         let response = client.mirror(&Request::PlanResync(request.clone())).await?;
-        let Response::Planned(plans) = response else { return Err(unexpected(&response)) };
+        let Response::Planned(mut plans) = response else { return Err(unexpected(&response)) };
+        for TopicPlan { topic, risks, .. } in &mut plans {
+            risks.extend(mirror_api::plan(topic, &[], &admin::share_groups_of(&client, topic).await?).risks);
+        }
         check_plans(plans.iter(), &accepts).map_err(|(_, refusal)| refusal)?;
         if !self.dry_run {
             let names = topics.join(", ");

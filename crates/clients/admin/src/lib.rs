@@ -47,7 +47,7 @@ pub use queue::{
 };
 pub use registry::{Decoder, Encoded, Encoder, SchemaError, SchemaUse, Schemas, format_of_file};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets, rewind_groups};
-pub use rollback::{Rollback, RollbackError, RolledBack};
+pub use rollback::{Rollback, RollbackError, RolledBack, share_groups_of};
 pub use size::print_size;
 pub use target::{Target, TypedTime, check_offset, parse_target, parse_target_in};
 pub use time::{parse_moment, print_moment};

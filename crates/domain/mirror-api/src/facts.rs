@@ -35,16 +35,16 @@ pub enum TopicFact {
 pub enum History {
     /// They are equal, or neither side has any.
     Same,
-    /// They are equal, except for those that compaction has removed on one side.
+    /// They are equal, except for those that one side has replaced by others before that offset.
     Compacted,
-    /// One side has deleted all of them.
-    Deleted,
+    /// One side has deleted all of them, or has replaced some by records beyond that offset.
+    Removed,
     /// They differ: the source was truncated, recreated or restored from a backup.
     Other,
 }
 
 impl History {
-    /// Returns true if an offset is known to mean the same record on both sides.
+    /// Returns true if a reader that has reached an offset at the source has missed nothing before it here.
     pub fn is_shared(self) -> bool {
         matches!(self, History::Same | History::Compacted)
     }
@@ -73,7 +73,7 @@ pub struct Promoted {
     pub history: Option<History>,
     /// The source's high watermark.
     pub source_end: Option<i64>,
-    /// The offsets at the source of the groups that may be beyond the copy.
+    /// The offsets of the groups at the source.
     pub groups: BTreeMap<String, i64>,
 }
 

@@ -29,9 +29,11 @@ pub enum Step {
     Discard(Range<i64>),
     /// Stops copying, although the source has these offsets.
     LeaveBehind(Range<i64>),
+    /// Gives a group the end of the copy, since its offset at the source is beyond that.
+    ContinueAtEnd { group: String, at_source: i64, end: i64 },
     /// Changes a group's offset at the source.
     MoveAtSource { group: String, from: Option<i64>, to: i64 },
-    /// Gives a group another offset in this cluster than it has had, here or at the source.
+    /// Changes a group's offset in this cluster.
     MoveHere { group: String, from: i64, to: Option<i64> },
 }
 
@@ -107,6 +109,12 @@ impl fmt::Display for Step {
             }
             Step::Discard(offsets) => write!(f, "discard {}, which the source may lack", describe(offsets)),
             Step::LeaveBehind(offsets) => write!(f, "{} may be missing", describe(offsets)),
+            Step::ContinueAtEnd { group, at_source, end } => {
+                write!(
+                    f,
+                    "the group {group} has offset {at_source} at the source, and continues here at the end, {end}"
+                )
+            }
             Step::MoveAtSource { group, from, to } => {
                 write!(f, "move the group {group} at the source from {} to offset {to}", offset(from))
             }

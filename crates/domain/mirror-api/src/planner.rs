@@ -42,9 +42,11 @@ fn add_topic_fact(plan: &mut TopicPlan, topic: &str, fact: &TopicFact) {
         TopicFact::Paused { mirror } => plan
             .notes
             .push(format!("the mirror is paused, so {topic} is copied only after `tidelog mirror resume {mirror}`")),
-        TopicFact::ShareGroup(group) => plan.notes.push(format!(
-            "the progress of the share group {group} in {topic} is not moved, so it may repeat or skip records"
-        )),
+        TopicFact::ShareGroup(group) => {
+            let problem =
+                format!("the share group {group} loses its progress in {topic}, and may repeat or skip records");
+            plan.add_risk(Flag::AcceptLoss, problem, "let it finish, and delete it here");
+        }
         TopicFact::SourceReplacesTimestamps => {
             plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"))
         }
@@ -87,14 +89,20 @@ impl Planner<'_> {
             )),
             (None, None) => self.note(&format!("records from offset {end} on may be missing")),
         }
-        if history == Some(History::Other) {
-            self.note(&format!("the source has other records before offset {end}, so more may be missing"));
+        if !progress.lacking().is_empty() {
+            self.step(Step::LeaveBehind(progress.lacking()));
         }
-        // Offsets are copied only from a source that has the same records.
-        for (group, from) in
-            groups.iter().filter(|(_, offset)| **offset > end && history.is_some_and(History::is_shared))
-        {
-            self.step(Step::MoveHere { group: group.clone(), from: *from, to: Some(end) });
+        if history == Some(History::Other) {
+            self.note(&format!("the source has fewer or other records before offset {end}, so more may be missing"));
+        }
+        if history.is_some_and(History::is_shared) {
+            for (group, &at_source) in groups.iter().filter(|(_, offset)| **offset > end) {
+                self.step(Step::ContinueAtEnd { group: group.clone(), at_source, end });
+            }
+        } else if !groups.is_empty() {
+            self.note(
+                "groups keep their last copied offsets, since the source may lack records; they may read some again",
+            );
         }
         match progress.open_transactions {
             0 => {}

@@ -1,5 +1,7 @@
 //! The progress of a mirror.
 
+use std::ops::Range;
+
 use model::TopicId;
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +76,9 @@ pub struct Progress {
     pub start: i64,
     /// The log end offset of the copy.
     pub end: i64,
+    /// The source's log start offset, when this leader last saw it.
+    #[serde(default)]
+    pub source_start: Option<i64>,
     /// The source's high watermark, when this leader last saw it.
     pub source_end: Option<i64>,
     /// The time since this leader last saw the source's high watermark.
@@ -90,6 +95,12 @@ pub struct Progress {
 }
 
 impl Progress {
+    /// Returns the offsets that the source has before the start of the copy. It can get deleted ones back in a crash, or
+    /// from a backup.
+    pub fn lacking(&self) -> Range<i64> {
+        self.source_start.unwrap_or(self.start)..self.start
+    }
+
     /// Returns the number of offsets that are not copied yet, if it is known.
     pub fn lag(&self) -> Option<i64> {
         self.source_end.map(|source_end| source_end.saturating_sub(self.end).max(0))

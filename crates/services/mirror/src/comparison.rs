@@ -44,6 +44,8 @@ pub(crate) struct Comparer {
     unmatched: UnmatchedKeys,
     /// The result since the caller last took it.
     pub(crate) result: Comparison,
+    /// True if only records beyond the common end could explain an unmatched key.
+    pub(crate) has_needed_later_records: bool,
     /// The offset of the batch that differs. It is `None` if the difference is an unmatched key.
     pub(crate) differs_at: Option<i64>,
 }
@@ -59,6 +61,7 @@ impl Comparer {
             common_end: at,
             unmatched: UnmatchedKeys::default(),
             result: Comparison::default(),
+            has_needed_later_records: false,
             differs_at: None,
         }
     }
@@ -79,6 +82,7 @@ impl Comparer {
                 self.result.next = Some(self.at);
                 break;
             }
+            self.has_needed_later_records |= self.at >= common_end && !self.unmatched.is_empty();
             let fetched = source.client.fetch_now(topic, &[(index, self.at)].into()).await.map_err(explain)?.pop();
             if let Some(theirs) = fetched.filter(|theirs| theirs.next_offset() > self.at) {
                 let source_end = theirs.high_watermark().max(end);

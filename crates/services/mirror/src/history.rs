@@ -31,6 +31,26 @@ pub(crate) async fn before(service: &MirrorService, link: &Link, id: PartitionId
     ask(service, link, leader, Call::History(id, end)).await
 }
 
+/// Returns the highest offset in a range before which the last records are the same, or else its start. It expects that
+/// start, so that the usual case takes one comparison.
+pub(crate) async fn common_end(
+    service: &MirrorService,
+    link: &Link,
+    id: PartitionId,
+    Range { mut start, mut end }: Range<i64>,
+) -> Result<i64, String> {
+    let mut probe = start + 1;
+    while start < end {
+        if before(service, link, id, probe).await? == History::Same {
+            start = probe
+        } else {
+            end = probe - 1
+        }
+        probe = start.midpoint(end + 1);
+    }
+    Ok(start)
+}
+
 /// Compares the ends of copies, unless a recent fetch has done so.
 pub(crate) async fn of_copies(
     service: &MirrorService,
@@ -54,7 +74,7 @@ pub(crate) async fn local(node: &Node, link: &Link, id: PartitionId, end: i64) -
     match (copy.start < end, theirs.start < end) {
         (true, true) => {}
         (false, false) => return Ok(History::Same),
-        _ => return Ok(History::Deleted),
+        _ => return Ok(History::Removed),
     }
     let source = (&link.source, &topic);
     let comparer = if is_compacted {
@@ -62,10 +82,12 @@ pub(crate) async fn local(node: &Node, link: &Link, id: PartitionId, end: i64) -
     } else {
         Comparer::new(partition, false, end - 1)
     };
-    let result = comparer.run(node, source, end, Some(Instant::now() + STEP_TIME)).await?.result;
+    let Comparer { result, has_needed_later_records, .. } =
+        comparer.run(node, source, end, Some(Instant::now() + STEP_TIME)).await?;
     match result.difference {
         Some(_) => Ok(History::Other),
         None if result.next.is_some() => Err(format!("the source is too slow to compare {}-{}", topic.name, id.index)),
+        None if has_needed_later_records => Ok(History::Removed),
         None if result.compacted > 0 => Ok(History::Compacted),
         None => Ok(History::Same),
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, Committed, GroupCommits, Topic};
+use client::{Client, ClientError, Committed, GroupCommits, Topic};
 use mirror_api::{GroupCommit, Request, Response, Step, TopicFact, TopicPlan};
 use model::ErrorCode;
 
@@ -27,8 +27,11 @@ pub(super) async fn read_source(
     errors.pop().map_or(Ok(all), |err| Err(RollbackError::Source(err)))
 }
 
-/// Returns the share groups that have read a topic.
-pub(super) async fn share_groups(client: &Client, topic: &str) -> Result<Vec<TopicFact>, RollbackError> {
+/// Returns the share groups that have read a topic. They lose their progress if it is copied again.
+///
+/// # Errors
+/// The groups can't be listed or described.
+pub async fn share_groups_of(client: &Client, topic: &str) -> Result<Vec<TopicFact>, ClientError> {
     let mut found = Vec::new();
     for group in client.groups().await?.into_iter().filter(|group| group.kind.eq_ignore_ascii_case("share")) {
         let partitions = match client.share_group(&group.id).await {

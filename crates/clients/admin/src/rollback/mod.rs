@@ -34,6 +34,7 @@ use mirror_api::{
 use model::TopicId;
 use tokio::time::{Instant, sleep};
 
+pub use groups::share_groups_of;
 use limits::Limits;
 use partition::{PartitionRollback, Survey};
 
@@ -230,7 +231,7 @@ impl Rollback<'_> {
         let records = surveys.iter().map(|survey| survey.replay.records).sum();
         let earlier_records = surveys.iter().map(|survey| survey.replay.earlier_records).sum();
         let mut facts = if records + earlier_records > 0 { self.compare_settings(sides).await? } else { Vec::new() };
-        facts.extend(groups::share_groups(self.local, &sides.local.name).await?);
+        facts.extend(share_groups_of(self.local, &sides.local.name).await?);
         facts.extend(sides.is_paused.then(|| TopicFact::Paused { mirror: self.mirror.to_owned() }));
         let plan = self.plan(sides, commits, &surveys, &facts).await?;
         let moves = groups::moves(&plan, commits);

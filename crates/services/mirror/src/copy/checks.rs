@@ -68,14 +68,6 @@ pub(super) async fn check(
             return Err(Halt::Retry(format!("the source ends at offset {high_watermark}, before the copy at {end}")));
         }
         (None, None) if offset < end => return Ok(None),
-        // The source may be restored, and an empty copy has nothing to compare. Or a new leader has yet to delete these too.
-        _ if log.log_start() == end && (0..end).contains(&fetched.log_start) => {
-            let (mirror, topic) = (&link.definition.name, &cursor.key.0);
-            return Err(Halt::Retry(format!(
-                "the source has records before offset {end} that the copy lacks; unless its retention removes them soon, \
-                 run `tidelog mirror resync {mirror} --topic {topic}`"
-            )));
-        }
         (Some(first), _) if first.base_offset() < end && log.log_start() < end => {
             is_verified = divergence::is_last_batch_intact(node, cursor, end, &first).await?;
             batches = batches.slice(first.size_bytes()..);

@@ -32,6 +32,8 @@ pub(crate) struct Cursor {
 struct State {
     /// False while the partition is paused or stopped.
     is_active: bool,
+    /// The source's log start offset in the last fetch.
+    source_start: Option<i64>,
     /// The source's high watermark, and the time at which it was last confirmed.
     source_end: Option<(i64, i64)>,
     /// The time of the last fetch that has continued the copy, unless there was an error or a pause since.
@@ -71,6 +73,10 @@ impl Cursor {
     pub(super) fn confirm(&self, source_end: Option<i64>, now_ms: i64) {
         self.observe(source_end, now_ms);
         self.state.lock().verified_ms = Some(now_ms);
+    }
+
+    pub(super) fn set_source_start(&self, offset: i64) {
+        self.state.lock().source_start = Some(offset).filter(|offset| *offset >= 0);
     }
 
     pub(super) fn set_unverified(&self) {
@@ -128,6 +134,7 @@ impl Cursor {
         let synced_ms = stored.and_then(|mirror| mirror.synced_ms);
         let state = self.state.lock();
         progress.is_unverified = state.verified_ms.is_none_or(|at_ms| now_ms - at_ms > VERIFIED_MS);
+        progress.source_start = state.source_start;
         progress.source_end = state.source_end.map(|(end, _)| end);
         progress.source_end_age_ms = state.source_end.map(|(_, seen_ms)| (now_ms - seen_ms).max(0));
         let is_current = progress.lag() == Some(0) && progress.source_end_age_ms < Some(FRESH_MS);

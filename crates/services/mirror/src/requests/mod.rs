@@ -5,6 +5,7 @@
 //! | `create` | creates or alters a mirror |
 //! | `probe`, `plan` | checks that the source can be read; lists what will be copied, and what will not |
 //! | `status` | describes a mirror |
+//! | `resume` | resumes topics |
 //! | `promote` | opens topics for writes |
 //! | `resync`, `resync_plan` | drops topics and copies them again, also after a rollback; gathers the facts for its plan |
 //! | `verify` | compares partitions with the source |
@@ -13,6 +14,7 @@ mod create;
 mod plan;
 mod probe;
 mod promote;
+mod resume;
 mod resync;
 mod resync_plan;
 mod status;
@@ -81,9 +83,7 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
             change(node, &link, MirrorChange::Pause(read_only_topics(node, &link, &topics)?)).await
         }
         Request::Resume { name, topics, accept_loss } => {
-            let link = link(&name)?;
-            change(node, &link, MirrorChange::Resume { topics: read_only_topics(node, &link, &topics)?, accept_loss })
-                .await
+            resume::resume(service, &*link(&name)?, &topics, accept_loss).await
         }
         Request::Promote(request) => promote::promote(service, &*link(&request.name)?, &request, false).await,
         Request::PlanPromotion(request) => promote::promote(service, &*link(&request.name)?, &request, true).await,

@@ -51,8 +51,8 @@ type Histories = BTreeMap<PartitionId, History>;
 #[derive(Default)]
 struct LastCommits {
     warnings: Vec<String>,
-    /// The offsets at the source of the groups that are beyond the copy.
-    ahead: GroupCommits,
+    /// The offsets of the groups at the source.
+    at_source: GroupCommits,
 }
 
 /// The promotion of some read-only topics.
@@ -80,19 +80,18 @@ pub(super) async fn promote(
     let (commits, ends) = if following.topics.is_empty() {
         Default::default()
     } else if force {
-        following.prepare_forced().await
+        following.prepare_forced(is_dry_run).await
     } else {
         let ends = switch.wait_until_quiet(quiet).await?;
         if let Some(lag) = switch.wait_for_copy(&ends, names).await? {
             return Ok(Response::Lagging(lag));
         }
-        (switch.copy_last_commits().await?, Some(ends))
+        (switch.copy_last_commits(is_dry_run).await?, Some(ends))
     };
     let histories = if ends.is_some() { following.histories().await } else { Histories::new() };
     // Only a leader knows where the copy ends, which a rollback needs. A forced copy may still grow, so this comes last.
     let (report, _) = following.wait_for(LEADER_TIMEOUT, &|_, _| true).await;
-    let quiet_ends = ends.as_ref().filter(|_| !force);
-    if let Some(ends) = quiet_ends {
+    if let Some(ends) = ends.as_ref().filter(|_| !force) {
         switch.check_quiet(ends).await?;
     }
     let mut warnings = following.plan(&report, ends.as_ref(), &histories, commits);
@@ -102,18 +101,20 @@ pub(super) async fn promote(
     warnings.extend(report.warnings());
     warnings.extend(switch.copied_denials());
     let topics = all.topics.iter().map(|topic| topic.name.to_string()).collect();
-    if is_dry_run {
-        return Ok(Response::Promoted(Promotion { topics, warnings }));
+    if !is_dry_run {
+        let positions = switch.topics.iter().map(|topic| (topic.id, common_ends(topic, &report)));
+        let change = MirrorChange::Promote(positions.collect());
+        service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
+        if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
+            warnings.push(
+                "some partitions accept writes only when they have a leader; see `tidelog cluster status`".into(),
+            );
+        }
     }
-    let change =
-        MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, common_ends(topic, &report))).collect());
-    service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
-    if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
-        warnings
-            .push("some partitions accept writes only when they have a leader; see `tidelog cluster status`".into());
-    }
-    if let Some(ends) = quiet_ends {
-        warnings.extend(switch.late_writes(ends).await?);
+    match &ends {
+        Some(ends) if force => warnings.extend(following.continuing_writes(ends).await),
+        Some(ends) if !is_dry_run => warnings.extend(switch.late_writes(ends).await?),
+        _ => {}
     }
     Ok(Response::Promoted(Promotion { topics, warnings }))
 }
@@ -247,6 +248,15 @@ impl<'a> Switch<'a> {
         }
     }
 
+    /// Returns a warning if the source got records during a forced promotion.
+    async fn continuing_writes(&self, before: &Ends) -> Option<String> {
+        let topics = self.grown_topics(before, &timeout(FORCED_TIMEOUT, self.source_ends()).await.ok()?.ok()?);
+        let mirror = &self.link.definition.name;
+        (!topics.is_empty()).then(|| {
+            format!("the source still gets writes to {topics}, which stay there; `tidelog mirror verify {mirror}` shows them")
+        })
+    }
+
     /// Polls the leaders until all partitions meet a condition. Returns the last report, and whether they do.
     async fn wait_for(
         &self,
@@ -266,12 +276,15 @@ impl<'a> Switch<'a> {
         }
     }
 
-    /// Copies the offsets of all groups. There is a warning for each reader of the topics whose offsets may be old.
-    async fn copy_last_commits(&self) -> Result<LastCommits, String> {
-        let outcome = sync::copy_all_commits(self.service, self.link).await;
+    /// Copies the offsets of all groups, except in a dry run. There is a warning for each reader of the topics whose offsets
+    /// may be old.
+    async fn copy_last_commits(&self, is_dry_run: bool) -> Result<LastCommits, String> {
+        let outcome =
+            if is_dry_run { Default::default() } else { sync::copy_all_commits(self.service, self.link).await };
         fail_if_any(outcome.failures)?;
-        let mut concerns: BTreeMap<String, &str> = BTreeMap::new();
+        let (mut concerns, mut groups) = (BTreeMap::<String, &str>::new(), Vec::new());
         for group in sync::source_groups(self.link).await?.into_iter().filter(|group| group.kind != "share") {
+            groups.push(group.id.clone());
             let is_running = match group.state.as_str() {
                 // Kafka lists groups with their states since 2.6.
                 "" => self.link.source.client.group(&group.id).await.is_ok_and(|it| !it.members.is_empty()),
@@ -285,13 +298,12 @@ impl<'a> Switch<'a> {
         concerns.extend(outcome.ahead.iter().map(|group| (group.clone(), ahead)));
         let active = "has members here, so its newer offsets at the source were not copied";
         concerns.extend(outcome.active.into_iter().map(|group| (group, active)));
-        let (mut commits, _) = sync::read_commits(self.link, &concerns.keys().cloned().collect::<Vec<_>>()).await;
+        let (commits, failures) = sync::read_commits(self.link, &groups).await;
+        fail_if_any(failures)?;
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
         let readers = commits.iter().filter(|(_, offsets)| offsets.keys().any(|(topic, _)| names.contains(&**topic)));
         let warnings = readers.filter_map(|(group, _)| Some(format!("the group {group} {}", concerns.get(group)?)));
-        let warnings = shortened(warnings.collect(), MAX_LINES);
-        commits.retain(|group, _| outcome.ahead.contains(group));
-        Ok(LastCommits { warnings, ahead: commits })
+        Ok(LastCommits { warnings: shortened(warnings.collect(), MAX_LINES), at_source: commits })
     }
 
     /// Returns the lines of the topics' plans.
@@ -300,7 +312,7 @@ impl<'a> Switch<'a> {
             let facts = |id: PartitionId| {
                 let key = (topic.name.to_string(), id.index);
                 let groups =
-                    commits.ahead.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
+                    commits.at_source.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
                 let stop = topic.mirrored().and_then(|it| it.stopped.get(&id.index));
                 Facts::Promotion(Promoted {
                     progress: report.of(id),
@@ -340,11 +352,11 @@ impl<'a> Switch<'a> {
     }
 
     /// Copies the offsets that the source still gives, and returns its high watermarks if it responds.
-    async fn prepare_forced(&self) -> (LastCommits, Option<Ends>) {
+    async fn prepare_forced(&self, is_dry_run: bool) -> (LastCommits, Option<Ends>) {
         let slow = |_| "the source does not respond".to_owned();
         let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.map_err(slow).flatten();
         let commits = match &ends {
-            Ok(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits()).await.map_err(slow).flatten(),
+            Ok(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits(is_dry_run)).await.map_err(slow).flatten(),
             Err(reason) => Err(reason.clone()),
         };
         let stale = |reason: String| {

@@ -41,6 +41,7 @@ pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: 
             rollback_producer: mirrored.rollback_producer,
         });
     }
+    let lacking = topics.iter().flat_map(|topic| describe_lacking(&mirror.name, topic)).collect();
     let has_lag = topics.iter().any(|topic| topic.lag() > Some(0));
     let recreated = recreated_topics(&image, &mirror.name);
     let warnings = recreated.iter().map(|name| {
@@ -55,11 +56,26 @@ pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: 
         topics,
         bytes_per_second: report.bytes_per_second,
         remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),
-        warnings: [report.warnings(), shortened(warnings.collect(), MAX_LISTED)].concat(),
+        warnings: [report.warnings(), shortened(lacking, MAX_LISTED), shortened(warnings.collect(), MAX_LISTED)]
+            .concat(),
         problems: [shortened(stops, MAX_LISTED), report.problems].concat(),
         missing,
         recreated,
     })
+}
+
+/// Returns a warning for each partition that begins later than the source's.
+fn describe_lacking(mirror: &str, TopicStatus { name, partitions, .. }: &TopicStatus) -> Vec<String> {
+    let ranges = partitions.iter().map(|partition| partition.progress.unwrap_or_default().lacking()).enumerate();
+    let warnings = ranges.filter(|(_, range)| !range.is_empty()).map(|(index, range)| {
+        format!(
+            "{name}-{index} has deleted the offsets {} to {}, but the source has them; if it was restored from a backup, \
+             copy them with `tidelog mirror resync {mirror} --topic {name}`",
+            range.start,
+            range.end - 1
+        )
+    });
+    warnings.collect()
 }
 
 /// Returns the promoted topics that were deleted, and whose names other topics have now.

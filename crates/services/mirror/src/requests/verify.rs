@@ -52,9 +52,10 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
         return different(difference, lag);
     }
 
-    // A forced promotion may have let a few more batches in, so only a comparison finds the first missing offset.
+    // A forced promotion may have let a few more batches in, so only a comparison finds the first missing offset. It
+    // begins with the batch before, in case the source was restored.
     let own_start = (mirrored.state == TopicState::Promoted && end > copy.end).then(|| promoted_at.unwrap_or(copy.end));
-    let from = from.max(theirs.start).max(copy.start.min(end)).max(own_start.unwrap_or(0));
+    let from = from.max(theirs.start).max(copy.start.min(end)).max(own_start.map_or(0, |offset| offset - 1));
     let unfinished = link.comparisons.lock().remove(&id).filter(|comparer| comparer.at == from);
     let mut comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
     (comparer.promoted_at, comparer.rollback) = (promoted_at, rollback);
@@ -67,7 +68,7 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
             comparisons.pop_first(); // some were abandoned
         }
         comparisons.insert(id, comparer);
-    } else if own_start.is_some() {
+    } else if own_start.is_some_and(|start| comparer.differs_at.is_none_or(|at| at >= start)) {
         let (first, last) = (comparer.differs_at.unwrap_or(copy.end), end - 1);
         return different(
             format!("the topic is promoted, and the source's offsets {first} to {last} are missing"),

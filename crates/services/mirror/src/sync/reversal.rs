@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use controller::MirrorChange;
-use mirror_api::{History, Progress, Stop, TopicState, TopicStatus};
+use mirror_api::{Progress, Stop, TopicState, TopicStatus};
 use model::TopicId;
 
 use super::commits::replace_all_commits;
@@ -39,10 +39,15 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
         for (position, id) in topic.ids().enumerate() {
             let Some(Progress { start, end, .. }) = report.of(id) else { continue };
             let reason = match copy.partitions.get(position).map(|it| it.promoted_at) {
-                // A forced promotion may have let the last batches in after it has recorded its offset.
-                Some(Some(from)) if from < end && history::before(service, link, id, end).await? != History::Same => {
-                    format!("the source was promoted without this cluster's offsets {from} to {}", end - 1)
-                }
+                // A forced promotion may have let a few batches in after it has recorded its offset.
+                Some(Some(recorded)) => match history::common_end(service, link, id, recorded..end).await? {
+                    from if from < end => format!(
+                        "the source was promoted without this cluster's offsets {from} to {}, and any transaction that \
+                         ends in them",
+                        end - 1
+                    ),
+                    _ => continue,
+                },
                 Some(None) if start < end => "it is unknown which records the source had at its promotion".to_owned(),
                 None if start < end => "the source was promoted without this partition".to_owned(),
                 _ => continue,
@@ -57,11 +62,8 @@ pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), S
     }
     if !ready.is_empty() {
         // The groups have moved to the source.
-        replace_all_commits(service, link, &ready.iter().copied().collect())
-            .await
-            .failures
-            .pop()
-            .map_or(Ok(()), Err)?;
+        let mut copied = replace_all_commits(service, link, &ready.iter().copied().collect()).await;
+        copied.failures.pop().map_or(Ok(()), Err)?;
         change(MirrorChange::Reversed(ready)).await?;
     }
     Ok(())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client::Client;
-use mirror_api::{Flag, PartitionStatus, Request, Response};
+use mirror_api::{Flag, PartitionStatus, Promote, Request, Response};
 use tokio::time::sleep;
 
 use super::commands::Command;
@@ -48,7 +48,10 @@ fn a_rollback_does_not_write_batches_again_that_were_copied_during_the_promotion
         let operator = Operator::start(1, 1).await;
         let promote = async {
             sleep(Duration::from_secs(2)).await;
-            operator.run(Command::Promote, &[Flag::Force], false).await.unwrap();
+            let (name, topics) = (MIRROR.to_owned(), Vec::new());
+            let request = Request::Promote(Promote { name, topics, quiet_ms: 0, force: true });
+            let Ok(Response::Promoted(done)) = operator.local.client.mirror(&request).await else { panic!() };
+            assert!(done.warnings.concat().contains("the source still gets writes to orders"), "{done:?}");
         };
         let mut last = 0;
         let write = async {
@@ -84,7 +87,6 @@ fn a_batch_that_was_copied_during_the_promotion_is_missing_neither_for_verify_no
             };
             tokio::join!(write, operator.run(Command::Promote, &[Flag::Force], false)).1.unwrap();
             let status = operator.first_partition().await;
-            super::trace(&(delay_ms, &status));
             if status.promoted_at == Some(status.progress.unwrap().end) {
                 return false;
             }
@@ -114,7 +116,7 @@ fn a_batch_that_was_copied_during_the_promotion_is_missing_neither_for_verify_no
 }
 
 #[test]
-fn an_empty_copy_does_not_continue_a_source_that_has_its_deleted_offsets_again() {
+fn the_status_names_deleted_offsets_that_the_source_has_again() {
     in_simulated_time(1, async {
         let mut operator = Operator::start(1, 1).await;
         operator.back_up_or_restore().await;
@@ -129,8 +131,8 @@ fn an_empty_copy_does_not_continue_a_source_that_has_its_deleted_offsets_again()
         let resume = Request::Resume { name: MIRROR.into(), topics: Vec::new(), accept_loss: false };
         operator.local.client.mirror(&resume).await.unwrap();
         sleep(SETTLE_TIME).await;
-        let problems = operator.local.client.mirrors(None).await.unwrap().remove(0).problems;
-        assert!(problems.concat().contains("records before offset 1 that the copy lacks"), "{problems:?}");
+        let warnings = operator.local.client.mirrors(None).await.unwrap().remove(0).warnings;
+        assert!(warnings.concat().contains("orders-0 has deleted the offsets 0 to 0, but"), "{warnings:?}");
         operator.run(Command::Resync, &[], false).await.unwrap();
         sleep(SETTLE_TIME).await;
         assert!(operator.local.logs().await[0].records.values().eq(&[2, 4]));

@@ -217,7 +217,8 @@ impl Operator {
             is_equal &= matches!(response, Ok(Response::Compared(it)) if it.difference.is_none() && it.lag == 0);
         }
         trace(&(&problems, &warnings, &missing));
-        let is_following = topic.state == TopicState::Copying && !is_paused && problems.is_empty();
+        let lacks_offsets = topic.partitions.iter().any(|it| !it.progress.unwrap_or_default().lacking().is_empty());
+        let is_following = topic.state == TopicState::Copying && !is_paused && problems.is_empty() && !lacks_offsets;
         if is_following {
             self.model.check_equal(&self.view);
             for (index, (theirs, ours)) in self.view.source.iter().zip(&self.view.local).enumerate() {

@@ -23,9 +23,10 @@ impl Operator {
     /// Checks that no state is a dead end: with all flags, the topic becomes an equal copy again.
     async fn return_to_source(&mut self) {
         let resume = Request::Resume { name: MIRROR.into(), topics: Vec::new(), accept_loss: true };
-        self.local.client.mirror(&resume).await.unwrap();
+        trace(&self.local.client.mirror(&resume).await);
         if self.checked(Command::Rollback, &Flag::ALL, None).await.is_err() || !self.inspect().await {
             self.checked(Command::Resync, &Flag::ALL, None).await.unwrap();
+            self.local.client.mirror(&resume).await.unwrap();
             assert!(self.inspect().await, "a resync gives no equal copy");
         }
     }
@@ -62,7 +63,12 @@ impl Operator {
             self.local.write(index, id).await;
         }
         self.consume(false, "a").await;
-        sleep(2 * SETTLE_TIME).await;
+        sleep(SETTLE_TIME).await;
+        self.look().await;
+        self.delete_records(false).await;
+        let resume = Request::Resume { name: MIRROR.into(), topics: Vec::new(), accept_loss: false };
+        trace(&self.source.client.mirror(&resume).await);
+        sleep(SETTLE_TIME).await;
         self.look().await;
         self.model.check_retained(&before, &self.view.source);
         let status = self.source.client.mirrors(Some(MIRROR)).await.unwrap().remove(0);
