@@ -13,9 +13,13 @@ impl Operator {
         }
         self.set("max.message.bytes", None).await;
         self.look().await;
-        match self.rng.index(4) {
+        match self.rng.index(5) {
             0 if self.state == Some(TopicState::Promoted) => self.delete().await,
             1 if self.state != Some(TopicState::RollingBack) => self.reverse().await,
+            2 => {
+                self.return_to_source().await;
+                self.reverse().await;
+            }
             _ => self.return_to_source().await,
         }
     }
