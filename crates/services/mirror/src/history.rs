@@ -66,7 +66,7 @@ pub(crate) async fn of_copies(
 
 /// Like [`before`], for a partition that this broker leads.
 pub(crate) async fn local(node: &Node, link: &Link, id: PartitionId, end: i64) -> Result<History, String> {
-    let Sides { partition, is_compacted, copy, source, .. } = Sides::of(node, link, id).await?;
+    let Sides { partition, is_compacted, copy, source, .. } = Sides::of(node, &link.source, id).await?;
     let (topic, theirs) = match source {
         Ok(Some((topic, theirs))) if theirs.end >= end => (topic, theirs),
         _ => return Ok(History::Other),

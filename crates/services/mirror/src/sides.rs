@@ -10,8 +10,7 @@ use model::PartitionId;
 use node::Node;
 use shard::Partition;
 
-use crate::link::Link;
-use crate::source::origin;
+use crate::source::{SourceClient, origin};
 
 /// Both sides of a partition, at the start of a comparison.
 pub(crate) struct Sides {
@@ -25,7 +24,7 @@ pub(crate) struct Sides {
 }
 
 impl Sides {
-    pub(crate) async fn of(node: &Node, link: &Link, id: PartitionId) -> Result<Self, String> {
+    pub(crate) async fn of(node: &Node, client: &SourceClient, id: PartitionId) -> Result<Self, String> {
         let image = node.image();
         let moved = || "the partition's leader has changed; try again".to_owned();
         let topic = image.topic_by_id(id.topic).ok_or_else(moved)?;
@@ -34,10 +33,10 @@ impl Sides {
         let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
         // The copy's range is read first, since the source's only moves up.
         let copy = partition.log.log_start()..partition.log.log_end();
-        let catalog = link.source.catalog(Some(&[topic.name.as_str()])).await?;
+        let catalog = client.catalog(Some(&[topic.name.as_str()])).await?;
         let source = match origin(&catalog, topic.name.as_str(), &mirrored) {
             Ok(source) if source.partition(id.index).is_ok() => {
-                let offset = |at| link.source.offset(source, id.index, at);
+                let offset = |at| client.offset(source, id.index, at);
                 let (start, end) = try_join(offset(OffsetAt::Start), offset(OffsetAt::End)).await?;
                 Ok(Some((source.clone(), start..end)))
             }

@@ -34,7 +34,7 @@ pub(super) async fn verify(
 
 /// Compares a partition that this broker leads, from an offset on.
 pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64) -> Result<Comparison, String> {
-    let Sides { mirrored, partition, is_compacted, copy, source } = Sides::of(node, link, id).await?;
+    let Sides { mirrored, partition, is_compacted, copy, source } = Sides::of(node, &link.source, id).await?;
     let promoted_at = mirrored.promoted_at.get(&id.index).copied();
     let different = |difference, lag| Ok(Comparison { difference: Some(difference), lag, ..Comparison::default() });
     let (source, theirs) = match source {
@@ -68,12 +68,12 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
             comparisons.pop_first(); // some were abandoned
         }
         comparisons.insert(id, comparer);
-    } else if own_start.is_some_and(|start| comparer.differs_at.is_none_or(|at| at >= start)) {
+    } else if let Some(own_start) = own_start {
         let (first, last) = (comparer.differs_at.unwrap_or(copy.end), end - 1);
-        return different(
-            format!("the topic is promoted, and the source's offsets {first} to {last} are missing"),
-            lag,
-        );
+        let earlier = if first < own_start { ", and perhaps earlier ones" } else { "" };
+        let difference =
+            format!("the topic is promoted, and the source's offsets {first} to {last} are missing{earlier}");
+        return different(difference, lag);
     }
     Ok(result)
 }
