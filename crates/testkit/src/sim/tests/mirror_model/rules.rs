@@ -139,10 +139,12 @@ impl Model {
         }
     }
 
-    /// Checks that one side has lost no records, except by the retention of this cluster.
+    /// Checks that one side has lost no records, except those that retention had deleted on either side.
     pub(super) fn check_retained(&self, before: &[Log], after: &[Log]) {
         let mut lost = &ids(before) - &ids(after);
-        lost.retain(|id| !self.is_replaced(*id) && !self.deleted_here.contains(id));
+        lost.retain(|id| {
+            !self.is_replaced(*id) && !self.deleted_here.contains(id) && !self.deleted_at_source.contains(id)
+        });
         assert!(lost.is_empty(), "the records {lost:?} are lost");
     }
 

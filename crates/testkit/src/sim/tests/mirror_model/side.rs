@@ -105,7 +105,16 @@ impl Side {
 
     pub(super) async fn end_transaction(&self, request: &EndTxnRequest) {
         Connection::open(&self.context, &address(1), "client").unwrap().call(3, request).await.unwrap();
-        sleep(Duration::from_millis(200)).await; // the marker follows the response
+        // The marker follows the response.
+        let Ok(topic) = self.client.topic(TOPIC).await else { return };
+        let end = async |at| self.client.list_offsets(&topic, &[0], at).await.unwrap();
+        for polls in 0.. {
+            sleep(Duration::from_millis(200)).await;
+            if end(OffsetAt::LastStable).await == end(OffsetAt::End).await {
+                return super::trace(&("marker", polls));
+            }
+            assert!(polls < 50, "the transaction stays open");
+        }
     }
 
     /// Returns all partitions, which are none if the topic does not exist.
