@@ -65,9 +65,9 @@ pub(crate) async fn run(node: Arc<Node>) {
 async fn repair_requested(node: &Arc<Node>) {
     let mut left_alone: BTreeMap<(PartitionId, i64), Instant> = BTreeMap::new();
     loop {
-        node.repair_requests.added().await;
+        let requests = node.repair_requests.take().await;
         left_alone.retain(|_, since| since.elapsed() < MAX_BACKOFF);
-        for (id, offset) in node.repair_requests.take() {
+        for (id, offset) in requests {
             let Some(repair) = Repair::of(node, id) else { continue };
             let is_fenced = repair.partition.log.holes().iter().any(|hole| hole.offsets().contains(&offset));
             if is_fenced {

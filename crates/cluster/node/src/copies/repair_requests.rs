@@ -64,12 +64,9 @@ impl RepairRequests {
         self.added.notify_one();
     }
 
-    /// Waits until a read has found corruption.
-    pub(crate) async fn added(&self) {
+    /// Waits until a read has found corruption, and returns all requests.
+    pub(crate) async fn take(&self) -> BTreeMap<PartitionId, i64> {
         self.added.notified().await;
-    }
-
-    pub(crate) fn take(&self) -> BTreeMap<PartitionId, i64> {
         std::mem::take(&mut self.waiting.lock())
     }
 
