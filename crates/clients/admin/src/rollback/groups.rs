@@ -58,7 +58,7 @@ pub(super) fn moves(plan: &TopicPlan, local: &[GroupCommit]) -> GroupCommits {
     all
 }
 
-/// GroupCommits offsets at the source, or checks that it would accept them.
+/// Commits offsets at the source, or checks that it would accept them.
 pub(super) async fn commit(source: &Client, commits: &GroupCommits, mode: Mode) -> Result<(), RollbackError> {
     for (group, offsets) in commits {
         let has_members = match mode {
