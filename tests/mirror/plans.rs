@@ -66,6 +66,38 @@ fn a_paused_copy_takes_no_offsets_and_no_promotion_from_a_source_that_was_restor
 }
 
 #[test]
+fn a_source_that_has_deleted_all_copied_offsets_may_have_been_restored() {
+    let (mut broker, target) = start();
+    let (source, target) = (&broker.address(), &target.address());
+    let restore = back_up(&mut broker);
+    write(source, "orders", &["lost"]);
+    wait_for_copy(target, "old");
+    tidelog(target, "mirror pause old");
+    restore(&mut broker);
+    write(source, "orders", &["other", "next"]);
+    tidelog(source, "topic delete-records orders --partition 0 --before 5");
+    assert_eq!(consume(source, 1), "next\n");
+    assert_fails(command(target, RESYNC), "orders-0 has records in the offsets 0 to 4 that the source may lack");
+    tidelog(target, "mirror promote old --all --force");
+    assert_eq!(consume(target, 5), "0\n1\n2\n3\nlost\n");
+    let rollback = format!("{ROLLBACK} --force");
+    assert_fails(command(target, &rollback), "the source may have lost the offsets 0 to 4 in a restore");
+    tidelog(target, &format!("{rollback} --accept-loss"));
+}
+
+#[test]
+fn the_dry_run_of_a_rollback_names_an_open_transaction() {
+    let (_source, target) = start();
+    let target = &target.address();
+    promote(target, "orders");
+    let producer = transactional(target, "app");
+    producer.begin_transaction().unwrap();
+    send(&producer, "orders", "key", "open");
+    let planned = command(target, &format!("{ROLLBACK} --dry-run")).finish().success().unwrap();
+    assert!(planned.stderr.contains("orders has an open transaction"), "{planned:?}");
+}
+
+#[test]
 fn the_dry_run_of_a_promotion_copies_no_offsets() {
     let (mut broker, target) = start();
     let (source, target) = (&broker.address(), &target.address());

@@ -166,7 +166,7 @@ fn records_are_written_again_only_once_if_either_side_has_deleted_some() {
     fail_after_the_records(target, 4);
     tidelog(source, "topic delete-records orders --partition 0 --before 4");
     assert_fails(command(target, ROLLBACK), "add --accept-duplicates");
-    fail_with_options(target, 4, " --accept-duplicates");
+    fail_with_options(target, 4, " --accept-duplicates --accept-loss");
     assert_eq!(values(source, "orders"), ["1", "2", "3"]);
 
     tidelog(target, "mirror promote old --topic orders --force");

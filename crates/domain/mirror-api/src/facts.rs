@@ -17,6 +17,8 @@ pub enum TopicFact {
     NotACopy,
     /// This group has members that read it, or offsets for it in an open transaction.
     RunningGroup(String),
+    /// A transaction is open in it.
+    OpenTransaction,
     /// This share group has read it.
     ShareGroup(String),
     /// This queue delivers it.
@@ -37,7 +39,9 @@ pub enum History {
     Same,
     /// They are equal, except for those that one side has replaced by others before that offset.
     Compacted,
-    /// One side has deleted all of them, or has replaced some by records beyond that offset.
+    /// They are equal, except for those that the source has replaced by others beyond that offset.
+    Superseded,
+    /// One side has deleted all of them, so nothing is known.
     Removed,
     /// They differ: the source was truncated, recreated or restored from a backup.
     Other,
@@ -50,7 +54,7 @@ impl History {
     }
 }
 
-/// The facts about one partition. `None` is always a fact that is not known.
+/// The facts about one partition. An offset or a report that is not known is `None`.
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Facts {
@@ -67,8 +71,8 @@ pub enum Facts {
 pub struct Promoted {
     /// The leader's report.
     pub progress: Option<Progress>,
-    /// The reason why it has stopped. It is empty if it has not.
-    pub stop: String,
+    /// The reason why it has stopped, if it has.
+    pub stop: Option<String>,
     /// The comparison of its last records.
     pub history: Option<History>,
     /// The source's high watermark.
@@ -123,6 +127,8 @@ impl Positions {
 pub struct Replay {
     /// The offset up to which both sides have the same records.
     pub common_end: i64,
+    /// False if deletions or compaction have left no record that shows this. The source may then have been restored.
+    pub is_compared: bool,
     /// The number of records that the source lacks, and the offset of the first.
     pub records: i64,
     /// See [`records`](Self::records).

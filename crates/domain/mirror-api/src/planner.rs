@@ -47,6 +47,9 @@ fn add_topic_fact(plan: &mut TopicPlan, topic: &str, fact: &TopicFact) {
                 format!("the share group {group} loses its progress in {topic}, and may repeat or skip records");
             plan.add_risk(Flag::AcceptLoss, problem, "let it finish, and delete it here");
         }
+        TopicFact::OpenTransaction => plan
+            .notes
+            .push(format!("{topic} has an open transaction; the real run waits for it, and may write more records")),
         TopicFact::SourceReplacesTimestamps => {
             plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"))
         }
@@ -74,7 +77,7 @@ impl Planner<'_> {
 
     /// A promotion has no risks: the source keeps all that it has.
     fn promotion(&mut self, &Promoted { progress, ref stop, history, source_end, ref groups }: &Promoted) {
-        if !stop.is_empty() {
+        if let Some(stop) = stop {
             self.plan.notes.push(format!("{} had stopped: {stop}", self.name));
         }
         let Some(progress @ Progress { end, .. }) = progress else {
@@ -131,6 +134,12 @@ impl Planner<'_> {
         }
         let mut deleted = local.start..source.start.min(common_end);
         self.discard(deleted.clone());
+        if !deleted.is_empty() && !replay.is_compared {
+            let offsets = describe(&deleted);
+            let problem =
+                format!("no record of {name} is left to compare, so the source may have lost {offsets} in a restore");
+            self.plan.add_risk(Flag::AcceptLoss, problem, "save them here first");
+        }
         if replay.records + replay.earlier_records > 0 && replay.first_at_source < source.start {
             let offsets = describe(&(replay.first_at_source..source.start));
             let problem = format!("the source has deleted {offsets} of {name}, with records that the rollback wrote");
@@ -156,9 +165,9 @@ impl Planner<'_> {
             if positions.at_source.is_none_or(|from| from < to && !positions.is_copy) {
                 self.step(Step::MoveAtSource { group: group.clone(), from: positions.at_source, to });
                 let passed = positions.at_source.unwrap_or(0).max(source.start)..to.min(common_end);
-                if local.start >= common_end && !passed.is_empty() {
+                if !replay.is_compared && !passed.is_empty() {
                     let problem = format!(
-                        "the group {group} passes {} of {name}, which this cluster has deleted and can't compare",
+                        "the group {group} passes {} of {name}, which this cluster no longer has and can't compare",
                         describe(&passed)
                     );
                     let fix = format!("if the source was not restored, first set it to offset {} there", passed.end);

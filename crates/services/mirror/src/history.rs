@@ -87,7 +87,7 @@ pub(crate) async fn local(node: &Node, link: &Link, id: PartitionId, end: i64) -
     match result.difference {
         Some(_) => Ok(History::Other),
         None if result.next.is_some() => Err(format!("the source is too slow to compare {}-{}", topic.name, id.index)),
-        None if has_needed_later_records => Ok(History::Removed),
+        None if has_needed_later_records => Ok(History::Superseded),
         None if result.compacted > 0 => Ok(History::Compacted),
         None => Ok(History::Same),
     }

@@ -36,6 +36,9 @@ impl Repair {
             let majorities =
                 if lost_brokers.is_empty() { "" } else { ", and no Raft group needs this broker to take over" };
             eprintln!("no shard is corrupt{majorities}");
+            eprintln!(
+                "segments were not read: the running broker checks them, and `tidelog cluster status` names any damage"
+            );
         }
         // "Kept below" is the offset after the last record that stays. Scripts read the headings, so they can't change.
         let headings = ["shard", "topic", "partition", "kept below", "records lost"];

@@ -124,7 +124,7 @@ fn repair_finds_out_whose_directory_it_is() {
     broker.stop().unwrap();
     let dir = broker.data_dir().display().to_string();
     let repaired = finish("", &["repair", "--data-dir", &dir]).success().unwrap_or_else(|err| panic!("{err}"));
-    assert_eq!(repaired.stderr, "no shard is corrupt\n");
+    assert!(repaired.stderr.starts_with("no shard is corrupt\nsegments were not read"), "{repaired:?}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{ClientError, Fetched};
-use mirror_api::UnmatchedKeys;
+use mirror_api::{Replay, UnmatchedKeys};
 use record::BatchHeader;
 
 use super::RollbackError;
@@ -17,12 +17,19 @@ const FIRST_WIDTH: i64 = 64;
 const WIDTH_FACTOR: i64 = 8;
 
 impl PartitionRollback<'_> {
-    /// Returns the offset up to which both sides have the same records.
-    pub(super) async fn common_end(&self) -> Result<i64, RollbackError> {
+    /// Returns an empty replay that begins after the records that both sides have.
+    pub(super) async fn compare_history(&self) -> Result<Replay, RollbackError> {
         let promoted_at = self.sides.status.partitions[self.index as usize].promoted_at;
-        let Some(promoted_at) = promoted_at else { return self.check_nothing_in_common().await.map(|()| 0) };
-        self.check_history(promoted_at).await?;
-        // A forced promotion records its position while batches are still being copied.
+        let Some(promoted_at) = promoted_at else {
+            return self.check_nothing_in_common().await.map(|()| Replay::default());
+        };
+        let has_equal_record = self.check_history(promoted_at).await?;
+        let common_end = self.common_end(promoted_at).await?;
+        Ok(Replay { common_end, is_compared: has_equal_record || common_end > promoted_at, ..Replay::default() })
+    }
+
+    /// A forced promotion records its position while batches are still being copied. Returns the end of those.
+    async fn common_end(&self, promoted_at: i64) -> Result<i64, RollbackError> {
         let (mut end, start) = (promoted_at, promoted_at.max(self.local.start).max(self.source.start));
         let mut rest = start..self.local.end.min(self.source.end);
         while let Some(ours) = self.fetch_local(&mut rest).await? {
@@ -68,8 +75,8 @@ impl PartitionRollback<'_> {
     }
 
     /// Compares the last records that both sides have. Earlier ones are not read: two histories end with equal records
-    /// and timestamps only if somebody has replayed them.
-    async fn check_history(&self, promoted_at: i64) -> Result<(), RollbackError> {
+    /// and timestamps only if somebody has replayed them. Returns false if no record is left on both sides.
+    async fn check_history(&self, promoted_at: i64) -> Result<bool, RollbackError> {
         if self.source.end < promoted_at {
             return Err(self.diverged(&format!("was truncated to offset {} from {promoted_at}", self.source.end)));
         }
@@ -80,12 +87,12 @@ impl PartitionRollback<'_> {
         while !unsearched.is_empty() {
             let from = start.max(unsearched.end - width);
             if let Some(last) = self.last_equal(from..unsearched.end).await? {
-                return self.check_replaced(last + 1..end).await;
+                return self.check_replaced(last + 1..end).await.map(|()| true);
             }
             unsearched.end = from;
             width = width.saturating_mul(WIDTH_FACTOR);
         }
-        self.check_replaced(start..end).await
+        self.check_replaced(start..end).await.map(|()| false)
     }
 
     /// Checks that compaction explains why the source lacks the local records in a range: a later record has each key.

@@ -232,6 +232,8 @@ impl Rollback<'_> {
         let earlier_records = surveys.iter().map(|survey| survey.replay.earlier_records).sum();
         let mut facts = if records + earlier_records > 0 { self.compare_settings(sides).await? } else { Vec::new() };
         facts.extend(share_groups_of(self.local, &sides.local.name).await?);
+        let mut reports = sides.status.partitions.iter().filter_map(|partition| partition.progress);
+        facts.extend(reports.any(|it| it.open_transactions > 0).then_some(TopicFact::OpenTransaction));
         facts.extend(sides.is_paused.then(|| TopicFact::Paused { mirror: self.mirror.to_owned() }));
         let plan = self.plan(sides, commits, &surveys, &facts).await?;
         let moves = groups::moves(&plan, commits);

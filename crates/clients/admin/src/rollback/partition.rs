@@ -53,7 +53,7 @@ impl Survey<'_> {
 impl<'a> PartitionRollback<'a> {
     /// Finds the records that the source lacks, checks that it accepts them, and translates `offsets`.
     pub(super) async fn survey(self, offsets: BTreeSet<i64>) -> Result<Survey<'a>, RollbackError> {
-        let mut replay = Replay { common_end: self.common_end().await?, ..Replay::default() };
+        let mut replay = self.compare_history().await?;
         let mut written = self.read_source(&mut replay).await?;
         if !self.replay(&written, offsets.clone(), &mut replay, Mode::Check).await? {
             replay.doubt = Some("has lost records since an earlier run");

@@ -19,7 +19,7 @@ use model::{BrokerId, PartitionId, RaftGroupId};
 use peer::Message;
 use serde::{Deserialize, Serialize};
 use shard::{Partition, Shard};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
@@ -33,7 +33,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// The minimum pause between two retries for fenced holes. A retry usually takes a few small calls.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The pause between two retries, as a multiple of their duration.
+/// The pause between two retries, as a multiple of their duration. It ends when a broker returns, which may have the batches.
 const BACKOFF_FACTOR: u32 = 20;
 
 /// The maximum number of bytes of batches in one answer, unless a single batch is larger.
@@ -84,18 +84,18 @@ async fn repair_requested(node: &Arc<Node>) {
 
 /// A broker with unrepaired records leads nothing, so no consumer would find out that the fault has ended.
 async fn retry_unrepaired(node: &Arc<Node>) {
-    let mut pause = MIN_BACKOFF;
     loop {
         let unrepaired = node.repair_requests.unrepaired().await;
-        sleep(pause).await;
-        let began = Instant::now();
+        sleep(MIN_BACKOFF).await;
+        let (began, live) = (Instant::now(), node.image().live_brokers().count());
         for id in unrepaired {
             match Repair::of(node, id) {
                 Some(repair) => drop(repair.retry().await),
                 None => node.repair_requests.forget(id),
             }
         }
-        pause = (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF);
+        let pause = (began.elapsed() * BACKOFF_FACTOR).min(MAX_BACKOFF);
+        timeout(pause, node.controller.watch().wait_for(|image| image.live_brokers().count() > live)).await.ok();
     }
 }
 

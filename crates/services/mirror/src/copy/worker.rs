@@ -211,6 +211,7 @@ impl Worker {
         let (service, now_ms) = (self.service.clone(), self.service.env.stable_clock.now_ms());
         let accepted = self.check(fetched).await;
         let is_behind = accepted.iter().any(|(_, it)| !it.batches.is_empty() && !it.range.is_caught_up);
+        // Before the copy's start moves up, or it would seem to lack offsets.
         accepted.iter().for_each(|(cursor, it)| cursor.set_source_start(it.range.log_start));
         let mut by_shard: BTreeMap<RaftGroupId, Vec<&(Arc<Cursor>, Accepted)>> = BTreeMap::new();
         for part in accepted.iter().filter(|(cursor, accepted)| changes_copy(cursor, accepted)) {

@@ -44,15 +44,15 @@ const MAX_PLAN_LINES: usize = 10_000;
 /// The source's high watermarks.
 type Ends = BTreeMap<PartitionId, i64>;
 
-/// The results of comparing the ends of the copies with the source, as far as they are known.
-type Histories = BTreeMap<PartitionId, History>;
-
-/// The result of the last copy of committed offsets.
+/// The source just before the promotion, as far as it is known.
 #[derive(Default)]
-struct LastCommits {
+struct SourceFacts {
+    ends: Option<Ends>,
+    /// The results of comparing the ends of the copies.
+    histories: BTreeMap<PartitionId, History>,
+    commits: GroupCommits,
+    /// A warning for each reader of the topics whose offsets here may be old.
     warnings: Vec<String>,
-    /// The offsets of the groups at the source.
-    at_source: GroupCommits,
 }
 
 /// The promotion of some read-only topics.
@@ -77,8 +77,8 @@ pub(super) async fn promote(
     let switch = all.read_only();
     // A cancelled rollback gives up nothing.
     let following = all.in_states(|state| state != TopicState::RollingBack);
-    let (commits, ends) = if following.topics.is_empty() {
-        Default::default()
+    let source = if following.topics.is_empty() {
+        SourceFacts::default()
     } else if force {
         following.prepare_forced(is_dry_run).await
     } else {
@@ -86,15 +86,15 @@ pub(super) async fn promote(
         if let Some(lag) = switch.wait_for_copy(&ends, names).await? {
             return Ok(Response::Lagging(lag));
         }
-        (switch.copy_last_commits(is_dry_run).await?, Some(ends))
+        let histories = ends.keys().map(|id| (*id, History::Same)).collect();
+        SourceFacts { ends: Some(ends), histories, ..switch.copy_last_commits(is_dry_run).await? }
     };
-    let histories = if ends.is_some() { following.histories().await } else { Histories::new() };
     // Only a leader knows where the copy ends, which a rollback needs. A forced copy may still grow, so this comes last.
     let (report, _) = following.wait_for(LEADER_TIMEOUT, &|_, _| true).await;
-    if let Some(ends) = ends.as_ref().filter(|_| !force) {
+    if let Some(ends) = source.ends.as_ref().filter(|_| !force) {
         switch.check_quiet(ends).await?;
     }
-    let mut warnings = following.plan(&report, ends.as_ref(), &histories, commits);
+    let mut warnings = following.plan(&report, &source);
     warnings.extend(switch.topics.iter().filter(|topic| !following.topics.contains(topic)).map(|topic| {
         format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
     }));
@@ -111,10 +111,8 @@ pub(super) async fn promote(
             );
         }
     }
-    match &ends {
-        Some(ends) if force => warnings.extend(following.continuing_writes(ends).await),
-        Some(ends) if !is_dry_run => warnings.extend(switch.late_writes(ends).await?),
-        _ => {}
+    if let Some(ends) = source.ends.as_ref().filter(|_| force || !is_dry_run) {
+        warnings.extend(following.late_writes(ends, force).await?);
     }
     Ok(Response::Promoted(Promotion { topics, warnings }))
 }
@@ -235,26 +233,25 @@ impl<'a> Switch<'a> {
         shortened(grown.map(|topic| topic.name.to_string()).collect(), MAX_LINES).join(", ")
     }
 
-    /// Fails if the source got records during the promotion. Returns a warning if that is unknown.
-    async fn late_writes(&self, before: &Ends) -> Result<Option<String>, String> {
-        match self.source_ends().await.map(|now| self.grown_topics(before, &now)) {
-            Ok(topics) if topics.is_empty() => Ok(None),
-            Ok(topics) => Err(format!(
-                "the topics are promoted, but the source got writes to {topics} meanwhile, which may be missing here; \
-                 `tidelog mirror verify {}` shows where",
-                self.link.definition.name
-            )),
-            Err(err) => Ok(Some(format!("the source could not be checked for writes during the promotion: {err}"))),
-        }
+    /// Checks whether the source got records during the promotion. That is an error, unless it is forced. Returns a warning.
+    async fn late_writes(&self, before: &Ends, force: bool) -> Result<Option<String>, String> {
+        let now = if force { in_time(self.source_ends()).await } else { self.source_ends().await };
+        let topics = match now.map(|now| self.grown_topics(before, &now)) {
+            Ok(topics) if topics.is_empty() => return Ok(None),
+            Ok(topics) => topics,
+            Err(err) => {
+                return Ok(Some(format!("the source could not be checked for writes during the promotion: {err}")));
+            }
+        };
+        let mirror = &self.link.definition.name;
+        let late = format!(
+            "the source still gets writes to {topics}, which may be missing here; `tidelog mirror verify {mirror}` shows where"
+        );
+        if force { Ok(Some(late)) } else { Err(format!("the topics are promoted, but {late}")) }
     }
 
-    /// Returns a warning if the source got records during a forced promotion.
-    async fn continuing_writes(&self, before: &Ends) -> Option<String> {
-        let topics = self.grown_topics(before, &timeout(FORCED_TIMEOUT, self.source_ends()).await.ok()?.ok()?);
-        let mirror = &self.link.definition.name;
-        (!topics.is_empty()).then(|| {
-            format!("the source still gets writes to {topics}, which stay there; `tidelog mirror verify {mirror}` shows them")
-        })
+    async fn report(&self) -> Report {
+        report::gather(self.service, self.link, Some(self.topics.iter().map(|it| it.id).collect())).await
     }
 
     /// Polls the leaders until all partitions meet a condition. Returns the last report, and whether they do.
@@ -265,8 +262,7 @@ impl<'a> Switch<'a> {
     ) -> (Report, bool) {
         let deadline = Instant::now() + limit;
         loop {
-            let report =
-                report::gather(self.service, self.link, Some(self.topics.iter().map(|it| it.id).collect())).await;
+            let report = self.report().await;
             let are_met =
                 self.topics.iter().flat_map(|it| it.ids()).all(|id| report.of(id).is_some_and(|it| is_met(id, it)));
             if are_met || Instant::now() >= deadline {
@@ -276,12 +272,8 @@ impl<'a> Switch<'a> {
         }
     }
 
-    /// Copies the offsets of all groups, except in a dry run. There is a warning for each reader of the topics whose offsets
-    /// may be old.
-    async fn copy_last_commits(&self, is_dry_run: bool) -> Result<LastCommits, String> {
-        let outcome =
-            if is_dry_run { Default::default() } else { sync::copy_all_commits(self.service, self.link).await };
-        fail_if_any(outcome.failures)?;
+    /// Returns the offsets of all groups, and copies them except in a dry run.
+    async fn copy_last_commits(&self, is_dry_run: bool) -> Result<SourceFacts, String> {
         let (mut concerns, mut groups) = (BTreeMap::<String, &str>::new(), Vec::new());
         for group in sync::source_groups(self.link).await?.into_iter().filter(|group| group.kind != "share") {
             groups.push(group.id.clone());
@@ -294,6 +286,9 @@ impl<'a> Switch<'a> {
                 concerns.insert(group.id, "has members at the source; its later commits there are not copied");
             }
         }
+        let to_copy = if is_dry_run { &[][..] } else { &groups };
+        let outcome = sync::copy_groups(self.service, self.link, to_copy, &BTreeSet::new()).await;
+        fail_if_any(outcome.failures)?;
         let ahead = "has offsets at the source that the copy was not known to have; it may read records again";
         concerns.extend(outcome.ahead.iter().map(|group| (group.clone(), ahead)));
         let active = "has members here, so its newer offsets at the source were not copied";
@@ -303,33 +298,32 @@ impl<'a> Switch<'a> {
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
         let readers = commits.iter().filter(|(_, offsets)| offsets.keys().any(|(topic, _)| names.contains(&**topic)));
         let warnings = readers.filter_map(|(group, _)| Some(format!("the group {group} {}", concerns.get(group)?)));
-        Ok(LastCommits { warnings: shortened(warnings.collect(), MAX_LINES), at_source: commits })
+        Ok(SourceFacts { warnings: shortened(warnings.collect(), MAX_LINES), commits, ..SourceFacts::default() })
     }
 
     /// Returns the lines of the topics' plans.
-    fn plan(&self, report: &Report, ends: Option<&Ends>, histories: &Histories, commits: LastCommits) -> Vec<String> {
+    fn plan(&self, report: &Report, SourceFacts { ends, histories, commits, warnings }: &SourceFacts) -> Vec<String> {
         let lines = self.topics.iter().flat_map(|topic| {
             let facts = |id: PartitionId| {
                 let key = (topic.name.to_string(), id.index);
-                let groups =
-                    commits.at_source.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
+                let groups = commits.iter().filter_map(|(group, all)| Some((group.clone(), all.get(&key)?.offset)));
                 let stop = topic.mirrored().and_then(|it| it.stopped.get(&id.index));
                 Facts::Promotion(Promoted {
                     progress: report.of(id),
-                    stop: stop.map(|stop| stop.reason.clone()).unwrap_or_default(),
+                    stop: stop.map(|stop| stop.reason.clone()),
                     history: histories.get(&id).copied(),
-                    source_end: ends.map(|ends| ends[&id]),
+                    source_end: ends.as_ref().map(|ends| ends[&id]),
                     groups: groups.collect(),
                 })
             };
             mirror_api::plan(topic.name.as_str(), &topic.ids().map(facts).collect::<Vec<_>>(), &[]).lines(&[])
         });
-        [shortened(lines.collect(), MAX_PLAN_LINES), commits.warnings].concat()
+        [shortened(lines.collect(), MAX_PLAN_LINES), warnings.clone()].concat()
     }
 
     /// Compares the ends of the copies. One that is paused has not noticed if the source was restored.
-    async fn histories(&self) -> Histories {
-        let (report, _) = self.wait_for(Duration::ZERO, &|_, _| true).await;
+    async fn histories(&self) -> BTreeMap<PartitionId, History> {
+        let report = self.report().await;
         let copies = self.topics.iter().flat_map(|it| it.ids()).filter_map(|id| Some((id, report.of(id)?))).collect();
         let all =
             timeout(FORCED_TIMEOUT, history::of_copies(self.service, self.link, copies)).await.unwrap_or_default();
@@ -351,22 +345,27 @@ impl<'a> Switch<'a> {
         shortened(denials.filter(applies).map(warning).collect(), MAX_LINES)
     }
 
-    /// Copies the offsets that the source still gives, and returns its high watermarks if it responds.
-    async fn prepare_forced(&self, is_dry_run: bool) -> (LastCommits, Option<Ends>) {
-        let slow = |_| "the source does not respond".to_owned();
-        let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.map_err(slow).flatten();
-        let commits = match &ends {
-            Ok(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits(is_dry_run)).await.map_err(slow).flatten(),
-            Err(reason) => Err(reason.clone()),
-        };
+    /// Returns all facts that the source still gives, and copies the offsets of its groups.
+    async fn prepare_forced(&self, is_dry_run: bool) -> SourceFacts {
         let stale = |reason: String| {
             let cause = reason.split(';').next().unwrap_or_default(); // without the advice
             let warning =
                 format!("the last commits of groups were not copied, so consumers may read records again: {cause}");
-            LastCommits { warnings: vec![warning], ..LastCommits::default() }
+            SourceFacts { warnings: vec![warning], ..SourceFacts::default() }
         };
-        (commits.unwrap_or_else(stale), ends.ok())
+        match in_time(self.source_ends()).await {
+            Ok(ends) => {
+                let commits = in_time(self.copy_last_commits(is_dry_run)).await.unwrap_or_else(stale);
+                SourceFacts { ends: Some(ends), histories: self.histories().await, ..commits }
+            }
+            Err(reason) => stale(reason),
+        }
     }
+}
+
+/// Limits a step of a forced promotion.
+async fn in_time<T>(step: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    timeout(FORCED_TIMEOUT, step).await.map_err(|_| "the source does not respond")?
 }
 
 fn fail_if_any(problems: Vec<String>) -> Result<(), String> {

@@ -67,5 +67,8 @@ async fn common_end(
         topic.mirror.as_ref().filter(|it| it.state != TopicState::Reversing && !it.stopped.contains_key(&id.index))?;
     let end = if mirrored.state.is_copy() { end } else { *mirrored.promoted_at.get(&id.index)? };
     // A topic that is paused or promoted has not noticed if the source was restored.
-    history::before(service, link, id, end).await.is_ok_and(|it| it != History::Other).then_some(end)
+    match history::before(service, link, id, end).await.ok()? {
+        History::Same | History::Compacted | History::Superseded => Some(end),
+        History::Removed | History::Other => None,
+    }
 }

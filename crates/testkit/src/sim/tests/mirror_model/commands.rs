@@ -7,6 +7,7 @@ use admin::Rollback;
 use mirror_api::{Flag, Promote, Request, Response, Resync, Status, TopicPlan, TopicState};
 use tokio::time::{sleep, timeout};
 
+use super::rules::Model;
 use super::side::TOPIC;
 use super::{MIRROR, Operator, SETTLE_TIME, options, trace};
 use crate::sim::fault::Down;
@@ -51,7 +52,7 @@ impl Operator {
     }
 
     /// Runs a command, and usually repeats it with one of the flags that its error names.
-    pub(super) async fn follow_advice(&mut self, command: Command) {
+    async fn follow_advice(&mut self, command: Command) {
         let mut flags: Vec<Flag> = Flag::ALL.into_iter().filter(|_| self.rng.one_in(4)).collect();
         loop {
             let at_source = self.rng.one_in(2);
@@ -218,9 +219,10 @@ impl Operator {
         }
         trace(&(&problems, &warnings, &missing));
         let lacks_offsets = topic.partitions.iter().any(|it| !it.progress.unwrap_or_default().lacking().is_empty());
-        let is_following = topic.state == TopicState::Copying && !is_paused && problems.is_empty() && !lacks_offsets;
+        let is_following = topic.state == TopicState::Copying && !is_paused && problems.is_empty();
         if is_following {
-            self.model.check_equal(&self.view);
+            let check = if lacks_offsets { Model::check_continued } else { Model::check_equal };
+            check(&self.model, &self.view.source, &self.view.local);
             for (index, (theirs, ours)) in self.view.source.iter().zip(&self.view.local).enumerate() {
                 for (group, offset) in &theirs.commits {
                     let is_named = warnings.iter().any(|warning| warning.contains(&format!("group {group} ")));
@@ -234,6 +236,6 @@ impl Operator {
             self.model.check_complete();
         }
         self.count("verify", if is_equal { "done" } else { "failed" });
-        is_following && is_equal
+        is_following && is_equal && !lacks_offsets
     }
 }

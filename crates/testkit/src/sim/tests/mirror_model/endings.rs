@@ -1,5 +1,7 @@
 //! The ways in which a mirror ends: the topic returns to the source, the direction is reversed, or the mirror is deleted.
 
+use std::collections::BTreeSet;
+
 use mirror_api::{Flag, Request, TopicState};
 use tokio::time::sleep;
 
@@ -46,7 +48,7 @@ impl Operator {
             assert!(self.state.is_none_or(|state| state.is_copy() && delete_topics) && after.is_empty());
             self.local.client.mirror(&create(&self.source, false)).await.unwrap();
         } else if !self.state.is_none_or(TopicState::is_copy) {
-            self.model.check_retained(&before, &after);
+            self.model.check_retained(&before, &after, &BTreeSet::new());
             assert_eq!(result.is_ok(), self.state == Some(TopicState::Promoted));
         }
     }
@@ -74,12 +76,12 @@ impl Operator {
         trace(&self.source.client.mirror(&resume).await);
         sleep(SETTLE_TIME).await;
         self.look().await;
-        self.model.check_retained(&before, &self.view.source);
+        self.model.check_retained(&before, &self.view.source, &self.model.deleted(false, &self.view));
         let status = self.source.client.mirrors(Some(MIRROR)).await.unwrap().remove(0);
         trace(&status);
         assert!(!status.problems.is_empty() || status.topics[0].state == TopicState::Copying);
         if status.problems.is_empty() {
-            self.model.check_continued(&self.view);
+            self.model.check_continued(&self.view.local, &self.view.source);
         }
         self.count("reverse", if status.problems.is_empty() { "done" } else { "stopped" });
     }

@@ -139,22 +139,20 @@ impl Model {
         }
     }
 
-    /// Checks that one side has lost no records, except those that retention had deleted on either side.
-    pub(super) fn check_retained(&self, before: &[Log], after: &[Log]) {
+    /// Checks that one side has lost no records, except for those in `deleted`.
+    pub(super) fn check_retained(&self, before: &[Log], after: &[Log], deleted: &BTreeSet<Id>) {
         let mut lost = &ids(before) - &ids(after);
-        lost.retain(|id| {
-            !self.is_replaced(*id) && !self.deleted_here.contains(id) && !self.deleted_at_source.contains(id)
-        });
+        lost.retain(|id| !self.is_replaced(*id) && !deleted.contains(id));
         assert!(lost.is_empty(), "the records {lost:?} are lost");
     }
 
-    /// Checks that a former source is an equal copy, except for the records that it had deleted itself.
-    pub(super) fn check_continued(&self, view: &View) {
-        let mut view = view.clone();
-        for (ours, theirs) in view.local.iter_mut().zip(&view.source) {
-            ours.records = ours.records.split_off(&theirs.offsets.start);
+    /// Checks that a copy is equal from its own start on.
+    pub(super) fn check_continued(&self, original: &[Log], copy: &[Log]) {
+        let mut original = original.to_vec();
+        for (original, copy) in original.iter_mut().zip(copy) {
+            original.records = original.records.split_off(&copy.offsets.start);
         }
-        self.check_equal(&view);
+        self.check_equal(&original, copy);
     }
 
     /// Checks that a promoted topic has had all records of the source.
@@ -163,11 +161,11 @@ impl Model {
         assert!(missing.is_empty(), "the records {missing:?} are missing here");
     }
 
-    pub(super) fn check_equal(&self, View { source, local }: &View) {
+    pub(super) fn check_equal(&self, original: &[Log], copy: &[Log]) {
         let records = |logs: &[Log]| -> Vec<Vec<(i64, Id)>> {
             let latest = |log: &Log| log.records.clone().into_iter().filter(|(_, id)| !self.is_replaced(*id)).collect();
             logs.iter().map(latest).collect()
         };
-        assert_eq!(records(source), records(local), "the copy is not equal");
+        assert_eq!(records(original), records(copy), "the copy is not equal");
     }
 }
