@@ -219,7 +219,7 @@ fn an_empty_directory_is_advised_only_once_all_replicas_are_known_to_be_compacte
     let producer = producer(&setup.cluster.addresses(), &[]);
     for offset in 0..5 {
         if offset == 4 {
-            setup.tidelog("topic alter kept --set segment.ms=1").run();
+            setup.tidelog("topic alter kept --set segment.ms=1 --set file.delete.delay.ms=0").run();
         }
         producer.send(BaseRecord::to("kept").partition(0).key("key").payload(&value(offset))).unwrap();
         acknowledged(&producer);

@@ -416,24 +416,46 @@ fn status_says_that_a_full_disk_and_a_dead_broker_leave_no_majority() {
     });
 }
 
+/// Returns a cluster with three replicas of a partition, whose first segments are closed.
+async fn cluster_with_segments() -> (Context, PartitionId) {
+    let context = cluster(1, 3, &["log.segment.bytes=1048576", "journal.checkpoint.bytes=1048576"]).await;
+    let topic = create(&context, "orders", 1, 3).await;
+    let is_accepted = |(_, code): &(String, ErrorCode)| *code == ErrorCode::None;
+    for _ in 0..6 {
+        until("written", async || write_to_all(&context, &topic, 600 << 10).await.iter().any(is_accepted)).await;
+    }
+    sleep(BALANCING_TIME).await;
+    (context, PartitionId { topic: topic.id, index: 0 })
+}
+
+fn segment(context: &Context, at: usize, offset: i64) -> PathBuf {
+    let dirs = context.fleet.nodes()[at].disk().list("data/topics/orders".as_ref()).unwrap();
+    PathBuf::from(format!("data/topics/orders/{}/{offset:020}.log", dirs[0].name))
+}
+
+#[test]
+fn a_repair_continues_soon_after_the_intact_replica_has_returned() {
+    for away_s in [45, 60, 75, 90] {
+        in_simulated_time(1, async {
+            let (context, id) = cluster_with_segments().await;
+            let (nodes, broker) = (context.fleet.nodes(), context.fleet.nodes()[0].broker().unwrap());
+            (0..2).for_each(|at| nodes[at].disk().flip_bit(&segment(&context, at, 0), 1000, 1).unwrap());
+            nodes[2].pause();
+            tokio::join!(broker.node().repair(id, 0), sleep(Duration::from_secs(away_s)));
+            assert!(broker.node().repair_requests.is_retried(id));
+            nodes[2].resume();
+            sleep(Duration::from_secs(10)).await;
+            assert!(!broker.node().repair_requests.is_retried(id), "after {away_s} s");
+        });
+    }
+}
+
 #[test]
 fn an_unreadable_segment_and_a_corrupt_one_are_both_remembered() {
     for (corrupt_replicas, is_unreadable_first) in [(1, true), (1, false), (3, true), (3, false)] {
         in_simulated_time(1, async {
-            let context = cluster(1, 3, &["log.segment.bytes=1048576", "journal.checkpoint.bytes=1048576"]).await;
-            let topic = create(&context, "orders", 1, 3).await;
-            let is_accepted = |(_, code): &(String, ErrorCode)| *code == ErrorCode::None;
-            for _ in 0..6 {
-                until("written", async || write_to_all(&context, &topic, 600 << 10).await.iter().any(is_accepted))
-                    .await;
-            }
-            sleep(BALANCING_TIME).await;
-            let nodes = context.fleet.nodes();
-            let id = PartitionId { topic: topic.id, index: 0 };
-            let segment = |at: usize, offset: i64| {
-                let dirs = nodes[at].disk().list("data/topics/orders".as_ref()).unwrap();
-                PathBuf::from(format!("data/topics/orders/{}/{offset:020}.log", dirs[0].name))
-            };
+            let (context, id) = cluster_with_segments().await;
+            let (nodes, segment) = (context.fleet.nodes(), |at, offset| segment(&context, at, offset));
             for is_unreadable in [is_unreadable_first, !is_unreadable_first] {
                 if is_unreadable {
                     nodes[0].disk().fail_reads(segment(0, 2).to_str().unwrap(), 0..u64::MAX);
