@@ -57,7 +57,7 @@ fn a_paused_copy_takes_no_offsets_and_no_promotion_from_a_source_that_was_restor
     restore(&mut broker);
     write(source, "orders", &["other"]);
     assert_eq!(consume(source, 1), "other\n");
-    let planned = command(target, "mirror promote old --all --force --dry-run").finish();
+    let planned = command(target, "mirror promote old --all --force --dry-run --quiet-period 0s").finish();
     assert!(planned.stderr.contains("orders-0: the source has fewer or other records before offset 5"), "{planned:?}");
     tidelog(target, "mirror resume old");
     assert_fails(command(target, "mirror promote old --all --quiet-period 0s"), "orders-0 has stopped");
@@ -106,7 +106,7 @@ fn the_dry_run_of_a_promotion_copies_no_offsets() {
     tidelog(target, "mirror pause old");
     write(source, "orders", &["4"]);
     consume(source, 4);
-    let planned = command(target, "mirror promote old --all --force --dry-run").finish();
+    let planned = command(target, "mirror promote old --all --force --dry-run --quiet-period 0s").finish();
     assert!(planned.stderr.contains("g has offset 5 at the source, and continues here at the end, 4"), "{planned:?}");
     broker.stop().unwrap();
     tidelog(target, "mirror promote old --all --force");
@@ -136,7 +136,8 @@ fn a_group_skips_neither_the_sources_later_records_nor_a_transaction_that_it_has
     tidelog(target, "mirror pause old");
     transaction.commit_transaction(LIMIT).unwrap();
     write(source, "orders", &["late"]);
-    let planned = command(target, "mirror promote old --all --force --dry-run").finish().success().unwrap();
+    let planned =
+        command(target, "mirror promote old --all --force --dry-run --quiet-period 0s").finish().success().unwrap();
     assert!(planned.stdout == "would promote orders\n" && planned.stderr.contains("may be missing"), "{planned:?}");
     assert_fails(command(target, "produce orders").input("too early\n"), "read-only copy");
     tidelog(target, "mirror promote old --all --force");

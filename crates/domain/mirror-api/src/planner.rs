@@ -49,7 +49,7 @@ fn add_topic_fact(plan: &mut TopicPlan, topic: &str, fact: &TopicFact) {
         }
         TopicFact::OpenTransaction => plan
             .notes
-            .push(format!("{topic} has an open transaction; the real run waits for it, and may write more records")),
+            .push(format!("{topic} has an open transaction; the rollback waits for it, and may write more records")),
         TopicFact::SourceReplacesTimestamps => {
             plan.notes.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"))
         }
@@ -138,12 +138,12 @@ impl Planner<'_> {
             let offsets = describe(&deleted);
             let problem =
                 format!("no record of {name} is left to compare, so the source may have lost {offsets} in a restore");
-            self.plan.add_risk(Flag::AcceptLoss, problem, "save them here first");
+            self.plan.add_risk(Flag::AcceptLoss, problem, "save them, and delete them here");
         }
         if replay.records + replay.earlier_records > 0 && replay.first_at_source < source.start {
             let offsets = describe(&(replay.first_at_source..source.start));
             let problem = format!("the source has deleted {offsets} of {name}, with records that the rollback wrote");
-            self.plan.add_risk(Flag::AcceptLoss, problem, "save them here first");
+            self.plan.add_risk(Flag::AcceptLoss, problem, "keep the topic here");
             deleted = deleted.start.min(common_end)..source.start;
         }
         if common_end < local.start {

@@ -152,7 +152,8 @@ impl Rollback<'_> {
     fn other_history(&self, topic: &str, evidence: &str) -> RollbackError {
         RollbackError::Refused(format!(
             "{evidence}, so a rollback could lose or double records; keep the topic here, or save the records that the source \
-             lacks, run `tidelog mirror resync {} --topic {topic} --force --accept-loss`, and write them to the source yourself",
+             lacks, run `tidelog mirror resync {} --topic {topic} --force` with the flags that it asks for, and write \
+             them to the source yourself",
             self.mirror
         ))
     }

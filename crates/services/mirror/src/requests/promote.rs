@@ -80,7 +80,7 @@ pub(super) async fn promote(
     let source = if following.topics.is_empty() {
         SourceFacts::default()
     } else if force {
-        following.prepare_forced(is_dry_run).await
+        following.prepare_forced(quiet, is_dry_run).await
     } else {
         let ends = switch.wait_until_quiet(quiet).await?;
         if let Some(lag) = switch.wait_for_copy(&ends, names).await? {
@@ -171,8 +171,10 @@ impl<'a> Switch<'a> {
                     .push(format!("{name} waits for its promotion at the source; add --force to cancel the reversal"));
             } else if mirrored.state == TopicState::RollingBack {
                 problems.push(format!("{name} is being rolled back; add --force to cancel the rollback"));
-            } else if mirrored.state == TopicState::Paused || self.link.is_paused(self.service.node()) {
+            } else if self.link.is_paused(self.service.node()) {
                 problems.push(format!("{name} is paused; run `tidelog mirror resume {mirror}` first"));
+            } else if mirrored.state == TopicState::Paused {
+                problems.push(format!("{name} is paused; run `tidelog mirror resume {mirror} --topic {name}` first"));
             }
         }
         fail_if_any(problems)
@@ -346,7 +348,7 @@ impl<'a> Switch<'a> {
     }
 
     /// Returns all facts that the source still gives, and copies the offsets of its groups.
-    async fn prepare_forced(&self, is_dry_run: bool) -> SourceFacts {
+    async fn prepare_forced(&self, quiet: Duration, is_dry_run: bool) -> SourceFacts {
         let stale = |reason: String| {
             let cause = reason.split(';').next().unwrap_or_default(); // without the advice
             let warning =
@@ -355,6 +357,9 @@ impl<'a> Switch<'a> {
         };
         match in_time(self.source_ends()).await {
             Ok(ends) => {
+                if is_dry_run {
+                    sleep(quiet).await; // or it would end too soon to notice a producer
+                }
                 let commits = in_time(self.copy_last_commits(is_dry_run)).await.unwrap_or_else(stale);
                 SourceFacts { ends: Some(ends), histories: self.histories().await, ..commits }
             }

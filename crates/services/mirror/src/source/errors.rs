@@ -24,6 +24,9 @@ pub fn explain(error: ClientError) -> String {
             "cannot talk to {address}: it closed the connection without a response; check the port, and \
              security.protocol in {CONFIG}"
         ),
+        ClientError::Lost { address, reason } => {
+            format!("lost the connection to the source at {address}: {reason}")
+        }
         ClientError::NoTls { address, reason } => {
             format!("TLS with {address} failed: {}; check the ssl settings in {CONFIG}", cause(&reason))
         }

@@ -75,6 +75,24 @@ fn a_rollback_does_not_write_batches_again_that_were_copied_during_the_promotion
 }
 
 #[test]
+fn the_dry_run_of_a_forced_promotion_notices_a_slow_producer() {
+    in_simulated_time(1, async {
+        let operator = Operator::start(1, 1).await;
+        sleep(SETTLE_TIME).await;
+        let request =
+            Request::PlanPromotion(Promote { name: MIRROR.into(), topics: Vec::new(), quiet_ms: 5_000, force: true });
+        let write = async {
+            sleep(Duration::from_secs(3)).await;
+            assert!(operator.source.write(0, 1).await);
+        };
+        let Ok(Response::Promoted(plan)) = tokio::join!(write, operator.local.client.mirror(&request)).1 else {
+            panic!()
+        };
+        assert!(plan.warnings.concat().contains("the source still gets writes to orders"), "{plan:?}");
+    });
+}
+
+#[test]
 fn a_batch_that_was_copied_during_the_promotion_is_missing_neither_for_verify_nor_for_a_reversal() {
     let is_in_flight = |(delay_ms, reverses): (u64, bool)| {
         in_simulated_time(1, async {

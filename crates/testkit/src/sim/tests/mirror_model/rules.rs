@@ -69,6 +69,11 @@ impl Model {
         GROUPS.iter().for_each(|group| self.read.entry(group).or_default().extend(&self.deleted_at_source));
     }
 
+    /// Notes that this cluster does not need the records that the source has deleted.
+    pub(super) fn follow_deletions(&mut self) {
+        self.copied.extend(&self.deleted_at_source);
+    }
+
     /// Checks that the records that were acknowledged during a command still exist.
     pub(super) fn check_stored(&self, acknowledged: &[Id], view: &View) {
         let kept = &ids(&view.source) | &ids(&view.local);
@@ -90,7 +95,7 @@ impl Model {
         self.foreign.extend(ids(&view.source));
         self.foreign.retain(|id| !self.copied.contains(id));
         if is_copy {
-            self.copied.extend(&self.deleted_at_source);
+            self.follow_deletions();
         }
         for (is_source, log) in view.source.iter().map(|it| (true, it)).chain(view.local.iter().map(|it| (false, it))) {
             let mut seen = BTreeSet::new();
