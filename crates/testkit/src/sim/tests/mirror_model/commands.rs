@@ -91,10 +91,6 @@ impl Operator {
             _ => Vec::new(),
         };
         let deletion = (fault == Some(Fault::Deletion)).then(|| self.choose_deletion(true));
-        // A first copy begins at whatever start the source has then.
-        if was_copy && before.local.iter().any(|log| log.offsets.end == 0) {
-            self.model.follow_deletions();
-        }
         let (delay, mut rng) = (self.rng.millis(0..200), self.rng.fork());
         let limit = if fault == Some(Fault::Interrupt) { delay } else { Duration::from_hours(1) };
         let mut acknowledged = Vec::new();
@@ -145,6 +141,9 @@ impl Operator {
             }
         }
         self.look().await;
+        if was_copy {
+            self.model.follow_deletions(&before, &self.view);
+        }
         // An open transaction hides the records behind it.
         if self.transaction.is_none() {
             self.model.check_kept(&before, &self.view, plan.as_ref(), flags);

@@ -69,9 +69,12 @@ impl Model {
         GROUPS.iter().for_each(|group| self.read.entry(group).or_default().extend(&self.deleted_at_source));
     }
 
-    /// Notes that this cluster does not need the records that the source has deleted.
-    pub(super) fn follow_deletions(&mut self) {
-        self.copied.extend(&self.deleted_at_source);
+    /// Notes the deletions that a copy has followed during a command, which may have promoted it since.
+    pub(super) fn follow_deletions(&mut self, before: &View, after: &View) {
+        for (theirs, ours) in before.source.iter().zip(&after.local) {
+            let passed = theirs.records.range(..ours.offsets.start).map(|(_, id)| id);
+            self.copied.extend(passed.filter(|id| self.deleted_at_source.contains(id)));
+        }
     }
 
     /// Checks that the records that were acknowledged during a command still exist.
@@ -95,7 +98,7 @@ impl Model {
         self.foreign.extend(ids(&view.source));
         self.foreign.retain(|id| !self.copied.contains(id));
         if is_copy {
-            self.follow_deletions();
+            self.copied.extend(&self.deleted_at_source);
         }
         for (is_source, log) in view.source.iter().map(|it| (true, it)).chain(view.local.iter().map(|it| (false, it))) {
             let mut seen = BTreeSet::new();

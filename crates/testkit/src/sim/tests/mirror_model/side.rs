@@ -146,9 +146,9 @@ impl Side {
                 log.commits.extend(all.get(&(TOPIC.to_owned(), index)).map(|offset| (group, *offset)));
             }
             let mut at = log.offsets.start;
-            while at < log.offsets.end
-                && let Some(mut fetched) = self.client.fetch_once(&topic, &[(index, at)].into(), true).await?.pop()
-            {
+            while at < log.offsets.end {
+                let fetched = self.client.fetch_once(&topic, &[(index, at)].into(), true).await?.pop();
+                let mut fetched = fetched.ok_or_else(|| ClientError::Invalid(format!("offset {at} was deleted")))?;
                 fetched.truncate(log.offsets.end);
                 fetched.for_each(|record| {
                     let id: Option<Id> = str::from_utf8(record.value.unwrap()).unwrap().parse().ok();
