@@ -48,7 +48,9 @@ impl Status {
         }
         self.output.print_all(&mirrors.iter().map(|it| (self.details(it), self.table(it))).collect::<Vec<_>>())?;
         mirrors.iter().for_each(|mirror| warn(&mirror.warnings));
-        let problems: Vec<String> = mirrors.into_iter().flat_map(|mirror| mirror.problems).chain(missing).collect();
+        let mut problems: Vec<String> = mirrors.into_iter().flat_map(|mirror| mirror.problems).collect();
+        missing.retain(|message| !problems.contains(message));
+        problems.extend(missing);
         warn(&problems);
         match problems.len() {
             _ if !waited => Err("the copy has not caught up: it is paused, stopped, or makes no progress".into()),

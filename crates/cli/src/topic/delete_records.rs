@@ -4,6 +4,7 @@ use std::error::Error;
 
 use clap::Args;
 use client::{Client, OffsetAt};
+use model::ErrorCode;
 
 use super::super::Failure;
 use super::super::confirm::Confirm;
@@ -64,7 +65,14 @@ impl DeleteRecords {
         let number: i64 = before.iter().map(|(partition, offset)| offset - starts[partition]).sum();
         let offsets = count(number, "offset");
         self.confirm.ask(&format!("This deletes the first {offsets} of {}, with their records.", topic.name))?;
-        let now = client.delete_records(&topic, &before).await?;
+        let now = match client.delete_records(&topic, &before).await {
+            // The response has no field for the reason.
+            Err(err) if err.code() == Some(ErrorCode::PolicyViolation) => {
+                let causes = "the topic's cleanup.policy lacks delete, or a mirror keeps it read-only";
+                return Err(format!("{err}: {causes}; see `tidelog mirror status`").into());
+            }
+            now => now?,
+        };
         let mut table = Table::new("partitions", &["partition", "start was", "start", "end"]);
         for partition in partitions {
             let start = now.get(&partition).copied();

@@ -67,7 +67,7 @@ pub async fn answer_call(service: Arc<MirrorService>, request: &[u8]) -> Result<
 fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFuture<'a, Vec<u8>> {
     Box::pin(async move {
         match call {
-            Call::Report(topics) => encode(&Ok::<_, String>(report::local(service.node(), link, topics.as_deref()))),
+            Call::Report(topics) => encode(&Ok::<_, String>(report::local(service, link, topics.as_deref()))),
             Call::Readers(partitions, topics) => encode(&readers::local(service, &partitions, &topics)),
             Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups, &BTreeSet::new()).await),
             Call::ReplaceCommits(groups, topics) => encode(&copy_here(service, link, &groups, &topics).await),

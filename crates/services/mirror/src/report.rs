@@ -55,7 +55,21 @@ impl Report {
 }
 
 /// Returns this broker's report on some topics, or on all.
-pub(crate) fn local(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Report {
+pub(crate) fn local(service: &MirrorService, link: &Link, topics: Option<&[TopicId]>) -> Report {
+    let image = service.image();
+    let own = |group: &str| {
+        let commits = service.commits(group).unwrap_or_default(); // its coordinator may have moved
+        commits.into_iter().filter(|(_, it)| !it.is_copy).map(|(key, it)| (key, it.committed.offset)).collect()
+    };
+    let is_wanted = |name: &str| {
+        image.topic(name).is_some_and(|it| it.mirrored().is_some() && topics.is_none_or(|ids| ids.contains(&it.id)))
+    };
+    let groups_ahead = link.groups_ahead.lock().examples(own, is_wanted);
+    Report { groups_ahead, ..of_partitions(service.node(), link, topics) }
+}
+
+/// Like [`local`], without the groups.
+fn of_partitions(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Report {
     let (image, now_ms, cursors) = (node.image(), node.env.stable_clock.now_ms(), link.cursors.lock().clone());
     let (bytes_per_second, remaining_ms) = link.meter.rates();
     let mut report = Report { problems: link.problems(), bytes_per_second, remaining_ms, ..Report::default() };
@@ -66,8 +80,6 @@ pub(crate) fn local(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Rep
         Some(ids) => ids.iter().filter_map(|id| image.topic_by_id(*id)).collect(),
         None => image.mirrored_topics(&link.definition.name).map(|(topic, _)| topic).collect(),
     };
-    let copies = topics.iter().filter(|topic| topic.mirrored().is_some()).map(|topic| topic.id).collect();
-    report.groups_ahead = link.groups_ahead.lock().in_topics(&copies);
     for (topic, id) in topics.into_iter().flat_map(|topic| topic.ids().map(move |id| (topic, id))) {
         let Ok(replica) = node.led(&image, topic, id.index) else { continue };
         let partition = &replica.partition;
@@ -142,7 +154,8 @@ impl Mirrors {
     pub(crate) fn metrics(&self, node: &Node) -> Vec<MirrorMetrics> {
         let image = node.image();
         let metrics = |link: &Link| {
-            let (name, Report { partitions, problems, .. }) = (link.definition.name.clone(), local(node, link, None));
+            let (name, Report { partitions, problems, .. }) =
+                (link.definition.name.clone(), of_partitions(node, link, None));
             let topics = partitions.iter().filter_map(|(id, led)| {
                 let topic = image.topic_by_id(*id)?;
                 Some(TopicMetrics {

@@ -199,12 +199,7 @@ pub(crate) async fn copy_here(
                 let changes = changes(&image, link, &source, &local, seen.get(&group).map(|(_, it)| it), replaced);
                 let changing: BTreeSet<_> = changes.iter().map(|it| (it.topic.name.as_str(), it.id.index)).collect();
                 let own = local.iter().filter(|(key, it)| !it.is_copy && !changing.contains(&(&key.0, key.1)));
-                link.groups_ahead.lock().check(
-                    &image,
-                    &group,
-                    &source,
-                    own.map(|(key, it)| (key, it.committed.offset)),
-                );
+                link.groups_ahead.lock().check(&group, &source, own.map(|(key, it)| (key, it.committed.offset)));
                 changed.extend((!changes.is_empty()).then_some((group, changes)));
             }
             Err(error) => outcome.failures.push(failed(&group, error)),

@@ -9,6 +9,7 @@ use tokio::time::sleep;
 use super::commands::Command;
 use super::side::TOPIC;
 use super::{MIRROR, Operator, SETTLE_TIME, create};
+use crate::sim::fault::Down;
 use crate::sim::fleet::address;
 use crate::sim::run::in_simulated_time;
 
@@ -89,6 +90,27 @@ fn the_dry_run_of_a_forced_promotion_notices_a_slow_producer() {
             panic!()
         };
         assert!(plan.warnings.concat().contains("the source still gets writes to orders"), "{plan:?}");
+    });
+}
+
+#[test]
+fn a_group_with_another_offset_here_is_named_long_after_the_source_is_gone() {
+    in_simulated_time(1, async {
+        let operator = Operator::start(1, 1).await;
+        assert!(operator.source.write(0, 1).await && operator.source.write(0, 2).await);
+        let at = |offset| [((TOPIC.to_owned(), 0), offset)].into();
+        operator.source.client.commit("a", &at(0)).await.unwrap();
+        sleep(SETTLE_TIME).await;
+        operator.local.client.commit("a", &at(1)).await.unwrap();
+        sleep(SETTLE_TIME).await;
+        operator.source.context.fleet.nodes()[0].down(Down::Kill).await;
+        sleep(Duration::from_mins(5)).await;
+        let warnings_at = async |offset| {
+            operator.local.client.commit("a", &at(offset)).await.unwrap();
+            operator.local.client.mirrors(None).await.unwrap().remove(0).warnings.concat()
+        };
+        assert!(warnings_at(2).await.contains("offset 2 of orders-0 here, and 0 at the source"));
+        assert_eq!(warnings_at(0).await, "");
     });
 }
 
