@@ -44,7 +44,7 @@ fn topics_partitions_settings_log_starts_and_schemas_follow_the_source() {
     assert_fails(command(target, "topic alter orders --set retention.ms=1"), read_only);
     assert_fails(
         command(target, "topic delete-records orders --partition 0 --before 2"),
-        "a mirror keeps it read-only",
+        "policy violation: the topic's cleanup.policy lacks delete, or a mirror keeps it read-only",
     );
     assert_fails(command(target, "mirror delete old"), "is not promoted");
     let (code, printed) =

@@ -124,7 +124,11 @@ fn repair_finds_out_whose_directory_it_is() {
     broker.stop().unwrap();
     let dir = broker.data_dir().display().to_string();
     let repaired = finish("", &["repair", "--data-dir", &dir]).success().unwrap_or_else(|err| panic!("{err}"));
-    assert!(repaired.stderr.starts_with("no shard is corrupt\nsegments were not read"), "{repaired:?}");
+    assert_eq!(
+        repaired.stderr,
+        "no shard is corrupt\n\
+         segments were not read: the running broker checks them, and `tidelog cluster status` names any damage\n"
+    );
 }
 
 #[test]
